@@ -7,16 +7,16 @@ export class AssertionError extends Error {
 }
 
 /**
- * Throws unless `condition` holds. Assertions stay enabled in production. `claim` states what must
+ * Throws unless `condition` holds. Assertions stay enabled in production. `message` states what must
  * be true.
  */
-export function assert(condition: boolean, claim: string): asserts condition {
-  if (!condition) throw new AssertionError(claim);
+export function assert(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new AssertionError(message);
 }
 
 /** Returns `value`, asserting that it is neither `null` nor `undefined`. */
-export function must<T>(value: T | null | undefined, claim: string): T {
-  if (value === null || value === undefined) throw new AssertionError(claim);
+export function must<T>(value: T | null | undefined, message: string): T {
+  if (value === null || value === undefined) throw new AssertionError(message);
   return value;
 }
 

@@ -53,13 +53,14 @@ export const decodeIncrement = (bytes: Uint8Array): Increment =>
   });
 
 /** The right to continue the stored log up to `last`. `hash` covers the entries, and is empty for a full copy. */
-const logLink = fields({ last: position, hash: shortBytes });
-export type LogLink = ReturnType<typeof logLink.read>;
+const continuation = fields({ last: position, hash: shortBytes });
+export type Continuation = ReturnType<typeof continuation.read>;
 
-export const encodeLogLink = (value: LogLink): Uint8Array =>
-  encode((to) => logLink.write(to, value));
+export const encodeContinuation = (value: Continuation): Uint8Array =>
+  encode((to) => continuation.write(to, value));
 /** @throws ERR_BAD_FRAME */
-export const decodeLogLink = (bytes: Uint8Array): LogLink => decode(bytes, 'a link', logLink.read);
+export const decodeContinuation = (bytes: Uint8Array): Continuation =>
+  decode(bytes, 'a continuation', continuation.read);
 
 /**
  * The manifest of a full backup. It is stored after all chunks, and marks the backup as complete.

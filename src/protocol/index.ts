@@ -36,20 +36,20 @@ export {
 } from './access.ts';
 export {
   type ClockPair,
+  type Continuation,
+  decodeContinuation,
   decodeEpochClaim,
   decodeEpochOutcome,
   decodeFullCopy,
   decodeIncrement,
-  decodeLogLink,
   type EpochClaim,
+  encodeContinuation,
   encodeEpochClaim,
   encodeEpochOutcome,
   encodeFullCopy,
   encodeIncrement,
-  encodeLogLink,
   type FullCopy,
   type Increment,
-  type LogLink,
 } from './backup.ts';
 export { toChange } from './change.ts';
 export { decodeEnvelope, decodeOrigin, encodeEnvelope, nilOrigin } from './command.ts';
@@ -81,8 +81,8 @@ export {
 } from './peer/hello.ts';
 export type {
   BackupProgress,
-  DigestClaim,
   DigestPoint,
+  DigestReport,
   NodeMessage,
   ValueIdentity,
 } from './peer/node-messages.ts';

@@ -77,7 +77,7 @@ describe('a ClusterError', () => {
 });
 
 describe('assertions', () => {
-  test('assert() throws its claim only when the condition is false', () => {
+  test('assert() throws its message only when the condition is false', () => {
     expect(() => assert(true, 'two is even')).not.toThrow();
     expect(() => assert(false, 'three is even')).toThrow(AssertionError);
     expect(() => assert(false, 'three is even')).toThrow('three is even');

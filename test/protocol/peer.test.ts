@@ -51,7 +51,7 @@ const digestPoint = { index: logIndex(64), version: 1, digest: '00000001deadbeef
 const digest: Extract<NodeMessage, { kind: 'digest' }> = {
   kind: 'digest',
   term: three,
-  claims: [
+  reports: [
     {
       node: nodeId('AAAAAAAAAAAAAAAA'),
       boot: bootNumber(2),
@@ -108,8 +108,8 @@ describe('peer frames', () => {
     );
     const many = {
       ...digest,
-      claims: digest.claims.map((claim) => ({
-        ...claim,
+      reports: digest.reports.map((report) => ({
+        ...report,
         points: Array.from({ length: limits.digestPointsMax + 1 }, () => digestPoint),
       })),
     };

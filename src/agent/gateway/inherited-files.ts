@@ -1,5 +1,5 @@
 import { instanceFile, type ServiceFile, type ServiceTable } from '../../core/services/index.ts';
-import type { AddressClaims } from './claims.ts';
+import type { Registrations } from './registrations.ts';
 import type { TableCluster } from './table-format.ts';
 
 /**
@@ -31,8 +31,11 @@ export class InheritedFiles {
   }
 }
 
-export function listStaticFiles(services: ServiceTable, claims: AddressClaims): ServiceFile[] {
-  const statics = [...claims.all].filter(({ instance }) => instance.isStatic);
+export function listStaticFiles(
+  services: ServiceTable,
+  registrations: Registrations,
+): ServiceFile[] {
+  const statics = [...registrations.all].filter(({ instance }) => instance.isStatic);
   const paths = new Set<string>(statics.map(({ id, service }) => instanceFile(service, id)));
   return [...services.files()].filter(({ lease, path }) => !lease && paths.has(path));
 }

@@ -177,7 +177,7 @@ export const gatewayMetrics = (table: GatewayTable, dns: DnsServer, errors: Inte
   { name: 'doozer_gateway_ready', kind: 'gauge', help: '1 if the gateway has a table, as reported by /readyz', read: () => [[{}, table.isLoaded ? 1 : 0]] },
   { name: 'doozer_gateway_table_age_seconds', kind: 'gauge', help: 'Time since the cluster last confirmed the table', read: () => (table.ageMs === null ? [] : [[{}, table.ageMs / 1000]]) },
   { name: 'doozer_gateway_services', kind: 'gauge', help: 'Services in the table', read: () => [[{}, table.list().length]] },
-  { name: 'doozer_gateway_held_instances', kind: 'gauge', help: 'Instances that are used although their registration has expired', read: () => [[{}, table.heldCount]] },
+  { name: 'doozer_gateway_held_instances', kind: 'gauge', help: 'Instances that are used although their registration has expired', read: () => [[{}, table.retainedCount]] },
   { name: 'doozer_gateway_inherited_files', kind: 'gauge', help: 'Routes and static instances of an earlier cluster that the current one lacks', read: () => [[{}, table.inherited.size]] },
   { name: 'doozer_gateway_dns_answers_total', kind: 'counter', help: 'DNS responses by transport and response code', labels: ['over', 'code'], read: () => [...dns.responseCounts()].map(([over, code, count]) => [{ over, code }, count]) },
   { name: 'doozer_gateway_internal_errors_total', kind: 'counter', help: 'Unexpected exceptions that failed one request or stored file', labels: ['source'], read: () => errors.counts.map(([source, count]) => [{ source }, count]) },

@@ -18,7 +18,7 @@ export type SavedTable = {
   /** Instances that were recently deleted, and are still used while their service has no others. */
   readonly lapsing: readonly ServiceFile[];
   readonly routes: readonly ServiceFile[];
-  /** For each path in `lapsing`, how long after `confirmedAtMs` it may be held. Since 0.8.0. */
+  /** For each path in `lapsing`, how long after `confirmedAtMs` it may be retained. Since 0.8.0. */
   readonly holdMsByPath: Readonly<Record<string, number>>;
   /** The paths in `services` and `routes` that only an earlier cluster had. Since 0.8.0. */
   readonly inherited: readonly string[];

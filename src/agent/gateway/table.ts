@@ -22,11 +22,11 @@ import {
   wildcardLabel,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
-import { missedProbesMax } from './claim-rule.ts';
-import { AddressClaims, noHold } from './claims.ts';
+import { missedProbesMax } from './address-rule.ts';
 import { InheritedFiles, listStaticFiles } from './inherited-files.ts';
 import { findLostAddresses } from './lost-instances.ts';
 import type { ProbeResult } from './probe-port.ts';
+import { noRetention, Registrations } from './registrations.ts';
 import type { ServiceDirectory } from './service-directory.ts';
 import type { SavedTable, TableCluster } from './table-format.ts';
 
@@ -53,7 +53,7 @@ export class GatewayTable implements ServiceDirectory {
   readonly #deps: TableDeps;
   readonly #errors: InternalErrors;
   #services: ServiceTable;
-  #claims: AddressClaims;
+  #registrations: Registrations;
   readonly #inherited = new InheritedFiles();
   /** True if the table has followed another cluster or epoch before. */
   #hasSwitched = false;
@@ -79,10 +79,10 @@ export class GatewayTable implements ServiceDirectory {
   constructor(deps: TableDeps) {
     this.#deps = deps;
     this.#errors = deps.errors ?? new InternalErrors(deps);
-    [this.#services, this.#claims] = this.#createEmpty();
+    [this.#services, this.#registrations] = this.#createEmpty();
   }
 
-  #createEmpty(): [ServiceTable, AddressClaims] {
+  #createEmpty(): [ServiceTable, Registrations] {
     const { clock, logger } = this.#deps;
     const table = new ServiceTable(this.#errors);
     const getContext = () => ({
@@ -91,7 +91,7 @@ export class GatewayTable implements ServiceDirectory {
       isStale: this.#isProbed,
     });
     const isRouted = (service: string, tag: string): boolean => this.isRouted(service, tag);
-    return [table, new AddressClaims({ table, logger, getContext, isRouted })];
+    return [table, new Registrations({ table, logger, getContext, isRouted })];
   }
 
   get isLoaded(): boolean {
@@ -122,8 +122,8 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   /** The number of instances that are used although their leases have expired. */
-  get heldCount(): number {
-    return this.#claims.held.size;
+  get retainedCount(): number {
+    return this.#registrations.retained.size;
   }
 
   /** The inherited files. It is empty while it is unknown which of them the cluster has. */
@@ -154,7 +154,7 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   reportRefusal(address: string): void {
-    this.#claims.recordRefusal(address);
+    this.#registrations.recordRefusal(address);
   }
 
   onChange(call: () => void): () => void {
@@ -197,10 +197,14 @@ export class GatewayTable implements ServiceDirectory {
     this.#confirmedAtMs = confirmedAt;
     for (const file of [...services, ...lapsing]) this.#services.set(file);
     for (const { path } of lapsing) this.#services.delete(path, confirmedAt);
-    // No probe has checked the held ports since, so a hold survives only a quick restart.
-    const holdMsMax = atMs - confirmedAtMs > limits.tableRewriteMs ? noHold : limits.serviceHoldMs;
+    // No probe has checked the retained ports since, so retention survives only a quick restart.
+    const retentionMsMax =
+      atMs - confirmedAtMs > limits.tableRewriteMs ? noRetention : limits.serviceRetentionMs;
     for (const { path } of sortByTime([...services, ...lapsing]))
-      this.#observe(path, confirmedAt + Math.min(holdMsByPath[path] ?? noHold, holdMsMax));
+      this.#observe(
+        path,
+        confirmedAt + Math.min(holdMsByPath[path] ?? noRetention, retentionMsMax),
+      );
     for (const file of routes) this.#setHostRoutes(file);
     const inherited = new Set(saved.inherited);
     this.#inherited.add([...services, ...routes].filter(({ path }) => inherited.has(path)));
@@ -224,13 +228,14 @@ export class GatewayTable implements ServiceDirectory {
     if (this.#cluster === null || ageMs === null || !this.#isLoaded) return null;
     this.#expireInstances();
     const confirmedAt = this.#confirmedAtMs ?? 0;
-    const holds = [...this.#claims.all].flatMap(({ gone, id, missedProbeCount, service }) =>
-      gone === null || gone.holdEndMs === noHold || missedProbeCount >= missedProbesMax
-        ? []
-        : [[instanceFile(service, id), Math.round(gone.holdEndMs - confirmedAt)] as const],
+    const retentions = [...this.#registrations.all].flatMap(
+      ({ gone, id, missedProbeCount, service }) =>
+        gone === null || gone.retentionEndMs === noRetention || missedProbeCount >= missedProbesMax
+          ? []
+          : [[instanceFile(service, id), Math.round(gone.retentionEndMs - confirmedAt)] as const],
     );
     return {
-      holdMsByPath: Object.fromEntries(holds),
+      holdMsByPath: Object.fromEntries(retentions),
       inherited: [...this.#inherited.byPath.keys()],
       cluster: this.#cluster,
       confirmedAtMs: Math.round(atMs - ageMs),
@@ -250,7 +255,7 @@ export class GatewayTable implements ServiceDirectory {
 
   /** Returns the addresses that `review` needs probes of. `includesAll` is for a stale table. */
   listAddressesToProbe(includesAll: boolean): ReadonlySet<string> {
-    return this.#claims.listAddressesToProbe(includesAll);
+    return this.#registrations.listAddressesToProbe(includesAll);
   }
 
   /** Decides again on the instances whose use depends on time or on probes. */
@@ -258,7 +263,7 @@ export class GatewayTable implements ServiceDirectory {
     // The cluster may have responded during the probes.
     const isProbed = includesAll && this.isStale;
     this.#isProbed ||= isProbed;
-    if (this.#claims.review(probes, isProbed) || isProbed) this.#notify();
+    if (this.#registrations.review(probes, isProbed) || isProbed) this.#notify();
   }
 
   /** Starts following this cluster, from which nothing has been received yet. */
@@ -271,7 +276,7 @@ export class GatewayTable implements ServiceDirectory {
         'switching the table to another cluster',
       );
       this.#hasSwitched = true;
-      const statics = listStaticFiles(this.#services, this.#claims);
+      const statics = listStaticFiles(this.#services, this.#registrations);
       this.#inherited.switchCluster(before, cluster, [...statics, ...this.#listRouteFiles()]);
     }
     this.#cluster = cluster;
@@ -288,7 +293,10 @@ export class GatewayTable implements ServiceDirectory {
       const nowMs = this.#deps.clock.now();
       this.#inherited.supersede(change.path);
       applyServiceChange(this.#services, change, nowMs);
-      this.#observe(change.path, isAuthorlessDelete ? nowMs + limits.serviceHoldMs : noHold);
+      this.#observe(
+        change.path,
+        isAuthorlessDelete ? nowMs + limits.serviceRetentionMs : noRetention,
+      );
     }
     for (const [name, instances] of before) {
       for (const address of findLostAddresses(instances, this.instances(name), isAuthorlessDelete))
@@ -301,19 +309,21 @@ export class GatewayTable implements ServiceDirectory {
     const nowMs = this.#deps.clock.now();
     // Start empty, so that the instances of a stale table do not get the grace period of recently
     // deleted ones.
-    if (this.isStale) [this.#services, this.#claims] = this.#createEmpty();
+    if (this.isStale) [this.#services, this.#registrations] = this.#createEmpty();
     const files = this.#inherited.complete(listed, '/service/');
     // An instance that left while the gateway was down may have left long ago, and on purpose.
     const hasGrace = this.#isLoaded || this.#hasSwitched;
     this.#services.replace(files, hasGrace ? nowMs : Number.NEGATIVE_INFINITY);
     for (const { path } of sortByTime(files)) this.#observe(path);
-    for (const { id, service } of [...this.#claims.all]) this.#claims.observe(service, id);
+    for (const { id, service } of [...this.#registrations.all])
+      this.#registrations.observe(service, id);
   }
 
-  #observe(file: string, holdEndMs = noHold): void {
+  #observe(file: string, retentionEndMs = noRetention): void {
     const path = parsePath(file);
     const parsed = path && parseServicePath(path);
-    if (parsed?.isWeight === false) this.#claims.observe(parsed.service, parsed.id, holdEndMs);
+    if (parsed?.isWeight === false)
+      this.#registrations.observe(parsed.service, parsed.id, retentionEndMs);
   }
 
   #listRouteFiles(): ServiceFile[] {
@@ -345,7 +355,7 @@ export class GatewayTable implements ServiceDirectory {
     this.#confirmedAtMs = Math.max(atMs, this.#confirmedAtMs ?? atMs);
     if (!this.#isProbed) return;
     this.#isProbed = false;
-    this.#claims.review(new Map(), true);
+    this.#registrations.review(new Map(), true);
     this.#notify();
   }
 

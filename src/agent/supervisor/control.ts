@@ -2,17 +2,17 @@ import { rmSync, statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KeptView, RunOrder, StopOptions } from '../run-state/index.ts';
 import { removeAliveFile } from './alive-file.ts';
-import {
-  acquireName,
-  claimByFile,
-  type NameClaim,
-  programClaimName,
-  supervisorClaimName,
-} from './claim.ts';
 import { forwardSignals } from './forward.ts';
 import { isStopPending } from './init-shell.ts';
 import { readKeptViews } from './keep/views.ts';
 import { LeaseWatchdog } from './lease-watchdog.ts';
+import {
+  acquireName,
+  lockByFile,
+  type MachineLock,
+  programLockName,
+  supervisorLockName,
+} from './machine-lock.ts';
 import { defaultStopOptions, readOrder, writeOrder } from './orders.ts';
 import {
   findProgramProcesses,
@@ -75,7 +75,7 @@ function findMainProcess(mark: string, supervisors: readonly ProcessInfo[]): Pro
   const shell = findWrapperShell(mark);
   if (shell !== null) return findShellChild(shell) ?? shell;
   const remaining = hasProcFileSystem
-    ? findSocketHolders(programClaimName(mark))
+    ? findSocketHolders(programLockName(mark))
     : findProgramProcesses(mark, null);
   // During a start, the supervisor holds the program's socket.
   return remaining.find(({ pid }) => !supervisors.some((one) => one.pid === pid)) ?? null;
@@ -111,7 +111,7 @@ export async function supervise(
   plan: RunPlan,
   takeSignals: (stop: () => void) => void,
 ): Promise<number | null> {
-  const name = await claimSupervisor(plan.runDirectory);
+  const name = await lockSupervisor(plan.runDirectory);
   if (name === null) return null;
   const mark = plan.runDirectory.processMarker();
   const endForwarding = forwardSignals((signal) => {
@@ -131,16 +131,16 @@ export async function supervise(
 }
 
 /**
- * Claims the exclusive right to supervise this program. Returns `null` if another supervisor has
+ * Acquires the exclusive right to supervise this program. Returns `null` if another supervisor has
  * it. Retries first, because a supervisor that was just killed may still be exiting.
  */
-async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | null> {
+async function lockSupervisor(runDirectory: RunDirectory): Promise<MachineLock | null> {
   for (let attempt = 0; attempt < 20; attempt++) {
     const [other] = runDirectory.readFirstLine('keeper')?.split(' ') ?? [];
     const isRunning = findSupervisors(runDirectory).some(({ pid }) => pid === Number(other));
     if (isRunning) return null;
-    const socket = await acquireName(supervisorClaimName(runDirectory.processMarker()));
-    const name = socket?.fd === null ? claimByFile(runDirectory.path) : socket;
+    const socket = await acquireName(supervisorLockName(runDirectory.processMarker()));
+    const name = socket?.fd === null ? lockByFile(runDirectory.path) : socket;
     if (name !== null) return name;
     // Random, so that two candidates do not keep colliding.
     await sleep(25 + Math.random() * 50);
@@ -150,7 +150,7 @@ async function claimSupervisor(runDirectory: RunDirectory): Promise<NameClaim | 
 
 /** Deletes the state and output of a stopped run. Resolves with false if a supervisor has started. */
 export async function removeRun(runDirectory: RunDirectory): Promise<boolean> {
-  const name = await claimSupervisor(runDirectory);
+  const name = await lockSupervisor(runDirectory);
   if (name === null) return false;
   try {
     removeAliveFile(runDirectory);
@@ -242,7 +242,7 @@ async function stopUnsupervised(
   const shell = findWrapperShell(processMarker);
   const watchdog = findKeeper(runDirectory, 'second');
   const isActive = shell !== null || watchdog !== null;
-  const name = isActive ? await claimSupervisor(runDirectory) : null;
+  const name = isActive ? await lockSupervisor(runDirectory) : null;
   if (isActive && name === null) return null;
   try {
     // Its process group includes a supervisor that is stuck while starting.
@@ -253,7 +253,7 @@ async function stopUnsupervised(
         sessionLeader: shell,
         mainProcessStop: shell && { shell, signal: record?.stopSignal ?? 'SIGTERM' },
         processMarker,
-        lockSocketName: programClaimName(processMarker),
+        lockSocketName: programLockName(processMarker),
       },
       graceMs,
     );

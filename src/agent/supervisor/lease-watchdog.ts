@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { type Lease, leaseFractions } from '../run-state/index.ts';
-import { programClaimName } from './claim.ts';
+import { programLockName } from './machine-lock.ts';
 import { hasProcFileSystem, isAlive, readProcess, sendSignal } from './processes.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { trySpawn } from './try-spawn.ts';
@@ -88,7 +88,7 @@ export class LeaseWatchdog {
       lease.endMs,
       Math.ceil(lease.lengthMs * marginFraction),
       marker.slice('doozer-run-'.length),
-      programClaimName(marker),
+      programLockName(marker),
     ];
     const title = `doozer run ${run.name}: lease watchdog`;
     const child = trySpawn(

@@ -3,10 +3,10 @@ import { limits } from '../../base/index.ts';
 import type { ProgramControl, ProgramEvent } from '../run-loop/index.ts';
 import type { ProgramExit } from '../run-state/index.ts';
 import { aliveFile, createAliveFile } from './alive-file.ts';
-import { acquireName, type NameClaim, programClaimName } from './claim.ts';
 import { originalEnvironment } from './environment.ts';
 import { detectHangs, type HangOptions } from './hang.ts';
 import { type HealthPlan, ProgramHealth } from './health.ts';
+import { acquireName, type MachineLock, programLockName } from './machine-lock.ts';
 import { linesSinceStart, startMessage } from './output/last-lines.ts';
 import type { OutputFds, ProgramOutput } from './output/output.ts';
 import {
@@ -79,7 +79,7 @@ export class ProgramProcesses implements ProgramControl {
       .probePortBeforeStart()
       .then(() => this.#untilWritable())
       .then(() =>
-        output.startWithRelays((fds) => this.#claimAndStart(token, fds, signal, mayStart)),
+        output.startWithRelays((fds) => this.#lockAndStart(token, fds, signal, mayStart)),
       );
     this.#pending = starting.catch(() => undefined);
     return starting;
@@ -182,7 +182,7 @@ export class ProgramProcesses implements ProgramControl {
     output.addSupervisorMessage(`${runDirectory.name} ${reason}`);
   }
 
-  async #claimAndStart(
+  async #lockAndStart(
     token: number,
     fds: OutputFds,
     signal: AbortSignal,
@@ -197,7 +197,7 @@ export class ProgramProcesses implements ProgramControl {
     }
   }
 
-  #spawn(token: number, name: NameClaim, fds: OutputFds, mayStart: () => boolean): void {
+  #spawn(token: number, name: MachineLock, fds: OutputFds, mayStart: () => boolean): void {
     const { cwd, hangOptions, program, runDirectory } = this.#options;
     const { createLockEnv, output, variables } = this.#deps;
     // The wrapper shell writes to the same files, so these writes must come first.
@@ -223,10 +223,10 @@ export class ProgramProcesses implements ProgramControl {
    * Acquires the program's single-instance lock, terminating any process from the previous start
    * that still holds it.
    */
-  async #acquireProgramLock(signal: AbortSignal): Promise<NameClaim | null> {
+  async #acquireProgramLock(signal: AbortSignal): Promise<MachineLock | null> {
     while (!signal.aborted) {
-      const claimed = await acquireName(programClaimName(this.#processMarker));
-      if (claimed !== null) return claimed;
+      const lock = await acquireName(programLockName(this.#processMarker));
+      if (lock !== null) return lock;
       await this.#terminate(null, limits.runLeftoverGraceMs);
       await sleep(100, null, { signal }).catch(() => null);
     }
@@ -242,7 +242,7 @@ export class ProgramProcesses implements ProgramControl {
       sessionLeader: isOnTime ? shell : null,
       mainProcessStop: shell && { shell, signal: stopSignal },
       processMarker: this.#processMarker,
-      lockSocketName: programClaimName(this.#processMarker),
+      lockSocketName: programLockName(this.#processMarker),
     };
     const survivors = await terminateRun(run, graceMs, this.#skipGrace.signal);
     markExitRecorded(runDirectory);

@@ -3,8 +3,8 @@ import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { configErrorStatus, type ProgramExit } from '../run-state/index.ts';
-import type { NameClaim } from './claim.ts';
 import { prepareShellExec } from './environment.ts';
+import type { MachineLock } from './machine-lock.ts';
 import type { OutputFds } from './output/output.ts';
 import {
   findProcessByArgument,
@@ -65,7 +65,7 @@ export type ProgramPlan = {
 /** Returns `null` if `mayStart` refuses at the last moment. */
 export function startProgram(
   plan: ProgramPlan,
-  claim: NameClaim,
+  lock: MachineLock,
   output: OutputFds,
   mayStart: () => boolean,
 ): SupervisedProgram | null {
@@ -84,7 +84,7 @@ export function startProgram(
     env,
     // Use a new session, so that a terminal's Ctrl-C reaches only the supervisor.
     detached: true,
-    stdio: ['ignore', output.stdout, signalFd, claim.fd ?? 'ignore', output.stderr],
+    stdio: ['ignore', output.stdout, signalFd, lock.fd ?? 'ignore', output.stderr],
   };
   let wrapperShell: ProcessInfo | null = null;
   const exited = new Promise<ProgramExit>((resolve) => {

@@ -89,7 +89,7 @@ export class Supervisor {
   #isFinished = false;
 
   /**
-   * The caller must hold the machine-wide lock `supervisorClaimName`, which excludes other
+   * The caller must hold the machine-wide lock `supervisorLockName`, which excludes other
    * supervisors.
    */
   constructor(plan: RunPlan) {

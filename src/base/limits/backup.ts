@@ -145,7 +145,7 @@ export const backupLimits = {
   /** How long issued `number` and `short` keys may wait for an upload, whatever the interval. */
   backupKeysUploadMs: 2000,
   /** How often an idle copier checks whether another cluster has continued its log. */
-  backupLinkCheckMs: 6000,
+  backupContinuationCheckMs: 6000,
   /** How long a stopping node waits for its last writes to be backed up. */
   backupFlushMs: 5000,
   /** The range of the exponential backoff after a store failure. */

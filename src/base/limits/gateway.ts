@@ -54,7 +54,7 @@ export const gatewayLimits = {
    * How long a gateway uses the last instances of a service after their leases have expired, if they
    * keep accepting connections.
    */
-  serviceHoldMs: 600_000,
+  serviceRetentionMs: 600_000,
   /** Instances at one address among which a gateway looks for conflicts. It ignores further ones. */
   serviceRivalsMax: 32,
   /** Connections to a gateway's admin port. Further ones are closed. */

@@ -6,7 +6,6 @@ import { findBlockingFiles } from '../../core/paths/index.ts';
 import { type Flag, readFlags } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { messageFlag } from '../arguments/shared-flags.ts';
-import { isClaim } from '../files/claims.ts';
 import {
   directoryPrefix,
   formatFileCount,
@@ -17,6 +16,7 @@ import {
   walkPrefixResuming,
 } from '../files/listing.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
+import { isPresenceFile } from '../files/presence.ts';
 import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -125,13 +125,13 @@ async function transfer(
     isDirectory
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
-  const omitsClaims = isDirectory && !isMove;
+  const omitsPresenceFiles = isDirectory && !isMove;
   const { existingRevisionByPath, hasLeases, targetPaths } = await checkTarget(
     context,
     source,
     target,
     {
-      omitsClaims,
+      omitsPresenceFiles,
       toTargetPath,
     },
   );
@@ -154,7 +154,7 @@ async function transfer(
       isDirectory,
       isMove,
     })) {
-      if (omitsClaims && isClaim({ path, lease })) {
+      if (omitsPresenceFiles && isPresenceFile({ path, lease })) {
         omitted++;
         continue;
       }
@@ -203,9 +203,9 @@ async function checkTarget(
   source: string,
   target: string,
   {
-    omitsClaims,
+    omitsPresenceFiles,
     toTargetPath,
-  }: { readonly omitsClaims: boolean; readonly toTargetPath: (path: string) => string },
+  }: { readonly omitsPresenceFiles: boolean; readonly toTargetPath: (path: string) => string },
 ): Promise<{
   readonly targetPaths: readonly string[];
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
@@ -221,7 +221,7 @@ async function checkTarget(
   const sourceFiles = await listFiles(terminal, client, source);
   const wanted = new Set(
     sourceFiles
-      .filter((file) => !(omitsClaims && isClaim(file)))
+      .filter((file) => !(omitsPresenceFiles && isPresenceFile(file)))
       .map(({ path }) => toTargetPath(path)),
   );
   const existingRevisionByPath = new Map(

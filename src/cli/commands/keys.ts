@@ -1,6 +1,6 @@
 import { keyForms, limits, truncateForMessage } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
-import { heldKeysFile, keysDirectory } from '../../core/paths/index.ts';
+import { keysDirectory, keysOnHoldFile } from '../../core/paths/index.ts';
 import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { parseWholeFlag } from '../arguments/numbers.ts';
@@ -141,7 +141,7 @@ async function print(context: CommandContext, name: string | undefined): Promise
 async function listSpaces(client: Client): Promise<KeySpaceStatus[]> {
   const files: WalkedFile[] = [];
   for await (const file of client.walk(`${keysDirectory}/*`)) files.push(file);
-  const heldAt = files.find(({ path }) => path === heldKeysFile)?.revision ?? 0;
+  const onHoldSince = files.find(({ path }) => path === keysOnHoldFile)?.revision ?? 0;
   return files.flatMap(({ body, path, revision }): KeySpaceStatus[] => {
     const space = parseKeySpace(body);
     if (space === null) return [];
@@ -151,7 +151,7 @@ async function listSpaces(client: Client): Promise<KeySpaceStatus[]> {
     return [
       {
         ...{ space: path.slice(keysDirectory.length + 1), form, sets, next: peekNextKey(space) },
-        ...{ left: isCounted ? left : null, held: isCounted && revision < heldAt },
+        ...{ left: isCounted ? left : null, held: isCounted && revision < onHoldSince },
       },
     ];
   });

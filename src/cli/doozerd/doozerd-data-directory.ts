@@ -2,7 +2,7 @@
 import { ClusterError, formatByteSize, formatEpoch, formatShellCommand } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
 import { type Flag, isFlagOn, readFlags } from '../arguments/flags.ts';
-import { describeHeldSpaces } from '../held-keys.ts';
+import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
 import type { Terminal } from '../terminal.ts';
@@ -187,7 +187,7 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
       ],
     ),
     ['becomes', `${result}, revision ${plan.revisionAfter}, one voter`],
-    ...describeHeldSpaces(plan.heldSpaces).map((text): ReportLine => ['keys', text]),
+    ...describeSpacesOnHold(plan.spacesOnHold).map((text): ReportLine => ['keys', text]),
   ];
 }
 

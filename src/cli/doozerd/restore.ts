@@ -7,7 +7,7 @@ import type { RestoreSummary } from '../../server/daemon/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { readFlags } from '../arguments/flags.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
-import { describeHeldSpaces } from '../held-keys.ts';
+import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import type { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
 import {
@@ -159,7 +159,7 @@ function formatRestoreReport(
     replaces
       ? `becomes   epoch ${epoch} of that cluster, from revision ${firstNewRevision} on`
       : `becomes   an independent cluster, ${clusterId}, from revision ${firstNewRevision} on`,
-    ...describeHeldSpaces(done.heldKeySpaces).map((text) => `keys      ${text}`),
+    ...describeSpacesOnHold(done.keySpacesOnHold).map((text) => `keys      ${text}`),
     replaces
       ? `next      start this node as before with ${data}, and the others with empty data directories and --seed or --join`
       : `next      ${start} --listen 127.0.0.1:PORT`,

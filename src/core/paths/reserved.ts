@@ -54,7 +54,7 @@ export const etcdAuthDirectory: Path = path('/ctl/etcd-auth');
 /** Only requests for unique keys can write to this directory. */
 export const keysDirectory: Path = path('/ctl/keys');
 /** This name cannot collide with a key space, because key space names are lower case. */
-export const heldKeysFile: Path = path('/ctl/keys/HELD');
+export const keysOnHoldFile: Path = path('/ctl/keys/HELD');
 
 export const isInKeys = (file: Path): boolean =>
   file === keysDirectory || isBelow(file, keysDirectory);

@@ -59,7 +59,7 @@ export { hasEtcdImport, isEtcdLoading, isEtcdMirror } from './etcd/mirror-state.
 export { scanEtcdDecision } from './etcd/plan.ts';
 export {
   checkEtcdRevision,
-  countHeldEtcdKeys,
+  countRetainedEtcdKeys,
   etcdChangesAt,
   findRanks as findEtcdRanks,
   isEtcdKeySpan,

@@ -1,6 +1,6 @@
 // Key spaces record which keys have been issued, so that no key is issued twice.
 import { decodeText, type KeyForm, keyForms, utf8 } from '../../base/index.ts';
-import { baseName, heldKeysFile, isInKeys, keysDirectory, type Path } from '../paths/index.ts';
+import { baseName, isInKeys, keysDirectory, keysOnHoldFile, type Path } from '../paths/index.ts';
 import { badMutation, type Refusal } from './commands/guards.ts';
 import type { Draft } from './draft.ts';
 import { emptyTree, type TreeState } from './state.ts';
@@ -55,7 +55,7 @@ export const encodeKeySpace = (space: KeySpace): Uint8Array => utf8(stringifyDee
  * issued the next keys, and no operator has set a new start yet.
  */
 export const isKeySpaceOnHold = ({ files }: Pick<Draft, 'files'>, file: Path): boolean =>
-  (files.get(file)?.changed ?? 0) < (files.get(heldKeysFile)?.changed ?? 0);
+  (files.get(file)?.changed ?? 0) < (files.get(keysOnHoldFile)?.changed ?? 0);
 
 /** Returns the next key, or `null` for UUIDs, which are not known in advance. */
 export const peekNextKey = (space: KeySpace): number | null =>
@@ -86,7 +86,7 @@ export function checkNotKeySpace(
   old?: File,
 ): Refusal | null {
   if (!isInKeys(path) || behaviourVersion < authorsVersion) return null;
-  if (old !== undefined && path !== heldKeysFile && parseKeySpace(old.body) === null) return null;
+  if (old !== undefined && path !== keysOnHoldFile && parseKeySpace(old.body) === null) return null;
   return badMutation(
     `"${path}" tells which keys were given: only "doozer keys" and its like write there`,
   );
@@ -122,7 +122,7 @@ function* keyFiles({ files }: KeySpaceState): Generator<readonly [Path, File]> {
 
 /**
  * Advances each space for `epoch`, past every key that the draft or any of `others` records as
- * issued. Held spaces stay on hold. Revisions increase across epochs, so the highest revision
+ * issued. Spaces that are on hold stay so. Revisions increase across epochs, so the highest revision
  * identifies the latest write.
  */
 export function advanceKeySpaces(
@@ -140,17 +140,17 @@ export function advanceKeySpaces(
       if (space !== null) spaces.set(path, furthest(spaces.get(path) ?? space, space));
     }
   }
-  const heldAt = changedAt(heldKeysFile);
+  const onHoldSince = changedAt(keysOnHoldFile);
   const active = new Map<Path, KeySpace>();
   for (const [path, space] of spaces) {
     if (space.form === 'uuid') {
       if (!draft.files.has(path)) draft.set(path, encodeKeySpace(space));
-    } else if (changedAt(path) < heldAt) draft.set(path, encodeKeySpace(space));
+    } else if (changedAt(path) < onHoldSince) draft.set(path, encodeKeySpace(space));
     else active.set(path, space);
   }
   // The order of the writes matters: a key space is on hold exactly if its file is older than
   // /ctl/keys/HELD.
-  if (heldAt > 0) holdKeySpaces(draft);
+  if (onHoldSince > 0) holdKeySpaces(draft);
   for (const [path, space] of active) draft.set(path, encodeKeySpace(inEpoch(epoch, space)));
 }
 
@@ -160,7 +160,7 @@ export function advanceKeySpaces(
  */
 export const holdKeySpaces = (draft: Draft): void =>
   // This text is replicated state, so it must keep the documentation path that release 0.2.0 wrote.
-  draft.set(heldKeysFile, utf8('docs/keys.md tells what this is\n'));
+  draft.set(keysOnHoldFile, utf8('docs/keys.md tells what this is\n'));
 
 function furthest(known: KeySpace, other: KeySpace): KeySpace {
   if (known.form === 'number' && other.form === 'number') {

@@ -43,7 +43,7 @@ export class PortBinder {
    *
    * @throws the errors of `listenOn`.
    */
-  async claim(addresses: readonly string[]): Promise<string[]> {
+  async reserve(addresses: readonly string[]): Promise<string[]> {
     const bindings: Binding[] = [];
     try {
       for (const address of addresses) {

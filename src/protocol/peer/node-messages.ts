@@ -60,15 +60,15 @@ const digest: BinaryCodec<string> = {
 export const digestPoint = record({ index: logIndex, version: u32, digest });
 export type DigestPoint = ReturnType<typeof digestPoint.read>;
 
-/** The digests that a node reports for its tree. Other nodes may forward the claim unchanged. */
-const digestClaim = record({
+/** The digests that a node reports for its tree. Other nodes may forward the report unchanged. */
+const digestReport = record({
   node: nodeId,
-  /** `boot` and the counter `n` order a node's claims. The later claim wins. */
+  /** `boot` and the counter `n` order a node's reports. The later report wins. */
   boot: bootNumber,
   n: whole,
   points: list(digestPoint, limits.digestPointsMax),
 });
-export type DigestClaim = ReturnType<typeof digestClaim.read>;
+export type DigestReport = ReturnType<typeof digestReport.read>;
 
 /** The progress of the backup, as seen by one node's copier (the process that uploads it). */
 const backupProgress = record({
@@ -153,8 +153,8 @@ const nodeMessages = {
   snapshotPiece: { ...snapshotPiece, read: readSnapshotChunk },
   /** Acknowledges all bytes before `position`, so that the sender can continue. */
   snapshotAck: kind(4, { term, index: logIndex, position: whole }),
-  /** The sender's claim comes first. A leader adds the claims that it received from voters. */
-  digest: kind(5, { term, claims: list(digestClaim, limits.membersMax) }),
+  /** The sender's report comes first. A leader adds the reports that it received from voters. */
+  digest: kind(5, { term, reports: list(digestReport, limits.membersMax) }),
   /**
    * The sender's state has diverged, so it requests a snapshot at `index` or later, bypassing Raft.
    */

@@ -44,7 +44,7 @@ const overdueMessage =
 
 /**
  * Each node has a copier. The leader's copier uploads, and another takes over if none is active.
- * Each upload first claims a link, so concurrent uploads store the same entries.
+ * Each upload first claims a continuation, so concurrent uploads store the same entries.
  *
  * Nothing is queued in memory: after a failed upload the entries are requested from the node again.
  */
@@ -473,7 +473,7 @@ export class Copier {
     if (committed.index < end.lastEntry.index) return this.#giveWay(log, response);
     this.#backlog.recordCommitted(committed.index);
     const isIdle = entries.length === 0 || (!isFlushing && log.mayDefer(response));
-    if (isIdle && (await log.pollNextLink(end))) {
+    if (isIdle && (await log.pollContinuation(end))) {
       this.#apply({ kind: 'endDoubted' });
       return 0;
     }

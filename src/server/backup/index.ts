@@ -47,7 +47,7 @@ export {
   initStore,
   type StoreMarker,
 } from './marker.ts';
-export { linkName } from './names.ts';
+export { continuationName } from './names.ts';
 export { hasObjection } from './objections.ts';
 export { replayWrites, type WriteListener, type WriteQuery } from './past-writes.ts';
 export {

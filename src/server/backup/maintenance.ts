@@ -12,7 +12,7 @@ import {
 } from './catalogue.ts';
 import { findChainBase, findGap } from './chain.ts';
 import { readFullCopy, readFullState } from './full-copy.ts';
-import { pruneLinks } from './history/links.ts';
+import { pruneContinuations } from './history/continuations.ts';
 import { findOpenNote } from './history/notes.ts';
 import { listRecentIncrements } from './log-listing.ts';
 import { checkStore } from './marker.ts';
@@ -300,7 +300,7 @@ class MaintenanceRun {
           ...increments.map(({ lastIndex }) => lastIndex),
           ...fullCopies.map(({ index }) => index),
         ];
-        await pruneLinks(this.#deps, claim.lineage, new Set(ends));
+        await pruneContinuations(this.#deps, claim.lineage, new Set(ends));
       }
       // Until an epoch has stored its first full copy, a restore needs the previous epoch.
       if (state === 'begun' && objects.fullCopies.some(({ isComplete }) => isComplete))

@@ -8,7 +8,7 @@
  *   whether a running member objected to the claim.
  * - `CLUSTER/EPOCH-ID/log/FIRST-LAST-TIME-SUM[-final]`: an increment. A final one is not merged any
  *   further.
- * - `CLUSTER/EPOCH-ID/next/FIRST`: the link that decides which entries follow the one before FIRST.
+ * - `CLUSTER/EPOCH-ID/next/FIRST`: the continuation that decides which entries follow the one before FIRST.
  * - `CLUSTER/EPOCH-ID/full/INDEX-TIME-DIGEST/CHUNK` and `end`: a full copy.
  * - `CLUSTER/EPOCH-ID/verified/TIME`: a test restore succeeded while the full copy was still
  *   current.
@@ -41,11 +41,11 @@ const dataPrefix = ({ clusterId, epoch, epochId }: Lineage): string =>
 export const logPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/log`;
 export const fullCopyPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/full`;
 
-export const linksPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/next`;
-export const linkName = (lineage: Lineage, firstIndex: number): string =>
-  `${linksPrefix(lineage)}/${padded(firstIndex, indexDigits)}`;
+export const continuationsPrefix = (lineage: Lineage): string => `${dataPrefix(lineage)}/next`;
+export const continuationName = (lineage: Lineage, firstIndex: number): string =>
+  `${continuationsPrefix(lineage)}/${padded(firstIndex, indexDigits)}`;
 
-export function parseLinkName(name: string): number | null {
+export function parseContinuationName(name: string): number | null {
   const [, firstIndex] = /\/next\/(\d{16})$/.exec(name) ?? [];
   return firstIndex === undefined ? null : Number(firstIndex);
 }

@@ -32,7 +32,7 @@ export async function allocateInitialMembers(count: number): Promise<InitialMemb
   try {
     while (members.length < count) {
       const portBinder = new PortBinder();
-      const [listen = ''] = await portBinder.claim(['127.0.0.1:0']);
+      const [listen = ''] = await portBinder.reserve(['127.0.0.1:0']);
       founders.set(generateNodeId(random), listen);
       members.push({ listen, portBinder, founders });
     }

@@ -24,7 +24,7 @@ export type DaemonOptions = InstanceOptions &
   EtcdPortOptions & {
     /** The address (host:port) for clients and peers. Port 0 selects a free port. */
     readonly listen: string;
-    /** Holds `listen`, if the caller has claimed it already. The daemon releases it. */
+    /** Holds `listen`, if the caller has reserved it already. The daemon releases it. */
     readonly portBinder?: PortBinder;
     /**
      * The HOST or HOST:PORT at which other nodes reach this one. Defaults to the listening address.

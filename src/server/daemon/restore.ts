@@ -60,7 +60,7 @@ export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings'> & 
   readonly firstNewRevision: number;
   readonly fileCount: number;
   /** Key spaces that issue no keys until an operator sets their starting point. */
-  readonly heldKeySpaces: readonly string[];
+  readonly keySpacesOnHold: readonly string[];
 };
 
 /**
@@ -142,7 +142,7 @@ export async function restoreInto(
       restoredRevision: restored.state.revision,
       firstNewRevision: state.revision,
       fileCount: state.files.size,
-      heldKeySpaces: listKeySpacesOnHold(state),
+      keySpacesOnHold: listKeySpacesOnHold(state),
       wallMs: restored.wallMs,
       damageWarnings: restored.damageWarnings,
       warnings,

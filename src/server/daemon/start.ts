@@ -98,11 +98,11 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const webAddresses = web === null || web === 'default' ? [] : [web];
   const etcdPorts = listEtcdPorts(options);
   const etcdAddresses = etcdPorts.map((port) => port.address);
-  // Claim the ports before writing anything, so that a conflict leaves no files behind.
-  const claimed = await portBinder.claim([options.listen, ...etcdAddresses, ...webAddresses]);
-  const [listen = options.listen] = claimed;
-  const boundWeb = claimed[1 + etcdPorts.length] ?? web;
-  const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: claimed[i + 1] ?? '' }));
+  // Reserve the ports before writing anything, so that a conflict leaves no files behind.
+  const reserved = await portBinder.reserve([options.listen, ...etcdAddresses, ...webAddresses]);
+  const [listen = options.listen] = reserved;
+  const boundWeb = reserved[1 + etcdPorts.length] ?? web;
+  const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: reserved[i + 1] ?? '' }));
   const initialUrls = options.mixedSchemes?.initialUrls ?? [];
   const record = new PeerRecord({ dataDirectory, initialUrls, logger });
   await record.load();
@@ -136,7 +136,7 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
     get address() {
       return own.address;
     },
-    boundAddresses: claimed.filter((_, i) => etcdPorts[i - 1]?.isUnix !== true),
+    boundAddresses: reserved.filter((_, i) => etcdPorts[i - 1]?.isUnix !== true),
     // The certificate has the advertised address anyway, and only while that is current.
     etcdHosts: listUrlHosts(etcdAdvertisedUrls).filter((at) => at !== getAddressHost(address)),
     isMainUnused: () => servesOnlyPeers && peers.listedAddresses.length <= 1,
@@ -261,7 +261,7 @@ class RunningDaemon implements Daemon {
   readonly #own: OwnAddress;
   readonly #addressFollower: AddressFollower | null;
   readonly #deriveEtcdUrls: () => readonly string[];
-  /** The numeric address that was claimed. */
+  /** The numeric address that was reserved. */
   readonly #listenAddress: string;
   #options: BudgetedOptions;
   readonly #logger: ProcessLogger;

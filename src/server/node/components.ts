@@ -183,7 +183,7 @@ export class Components implements CommonDeps {
     this.keyGuard = new KeyGuard({
       clock,
       appliedIndex: () => this.applier.applied.index,
-      heldRepliesMax: this.memory.pendingRequestsMax,
+      waitingRepliesMax: this.memory.pendingRequestsMax,
       hasRestarted: bootNumber > 1,
       isInCurrentTerm: () =>
         this.raft.leader !== null && this.applier.applied.term === this.raft.term,

@@ -357,7 +357,7 @@ export class Loop {
 
   #installSnapshot(index: LogIndex): void {
     const { applier, writes, snapshotReceiver, quarantine } = this.#components;
-    const { state, meta } = snapshotReceiver.claimForInstall(index);
+    const { state, meta } = snapshotReceiver.takeForInstall(index);
     writes.onSnapshotInstalled();
     applier.installSnapshot(state, meta);
     quarantine.onStateReplaced();

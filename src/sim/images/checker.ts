@@ -1,10 +1,10 @@
 // Compares the store and the copiers' reports with what the sites really did.
 import { ClusterError, type Lineage, must, sameLineage } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
-import { decodeLogLink } from '../../protocol/index.ts';
+import { decodeContinuation } from '../../protocol/index.ts';
 import {
   type CopyReport,
-  linkName,
+  continuationName,
   type RestoredState,
   type RestoreTarget,
   restoreCluster,
@@ -31,11 +31,11 @@ const listWrites = ({ files }: TreeState): (readonly [string, number])[] =>
 const getLineage = ({ lineage }: TreeState): Lineage => must(lineage, 'a state must have an epoch');
 
 /** Returns true if the original claimed entries from after the site's images, but their upload is lost. */
-function hasLinkOfOriginal({ imageIndex, state, store }: Site, stored: TreeState): boolean {
-  const name = linkName(getLineage(stored), stored.appliedIndex + 1);
+function hasContinuationOfOriginal({ imageIndex, state, store }: Site, stored: TreeState): boolean {
+  const name = continuationName(getLineage(stored), stored.appliedIndex + 1);
   const object = store.memoryStore.objects.get(name);
   if (imageIndex === null || object === undefined) return false;
-  const { last } = decodeLogLink(unseal(name, object.bytes, null));
+  const { last } = decodeContinuation(unseal(name, object.bytes, null));
   return last.index > imageIndex && last.term < state.appliedTerm;
 }
 
@@ -100,7 +100,7 @@ export class HistoryChecker {
       return 'diverged';
     const sinceMs = this.#world.nowMs - storedWithinMs;
     if (later.every((path) => this.#getWrittenAtMs(path) > sinceMs)) return 'healthy';
-    return !hasOwnWrite && hasLinkOfOriginal(site, stored) ? 'diverged' : 'behind';
+    return !hasOwnWrite && hasContinuationOfOriginal(site, stored) ? 'diverged' : 'behind';
   }
 
   /** Returns the site's writes after `state`, or `null` if its history does not contain that state. */

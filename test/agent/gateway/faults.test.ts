@@ -86,7 +86,7 @@ class Observer {
     for (const program of site.programs) this.#track(site, program);
     if (!table.isLoaded) return;
     assert(
-      site.outage !== null || table.heldCount <= site.seenExpired.size,
+      site.outage !== null || table.retainedCount <= site.seenExpired.size,
       'only an instance that was seen to expire is held',
     );
     for (const service of ['web', 'api', 'shop', 'payroll']) this.#checkService(site, service);
@@ -178,7 +178,8 @@ async function run(names, prng) {
       if (second === 100) for (const { end } of plans.toReversed()) end?.();
       await site.step();
       observer.check(site);
-      if (site.table.heldCount > 0) assert.match(site.lines.join(), /lost its last registration/);
+      if (site.table.retainedCount > 0)
+        assert.match(site.lines.join(), /lost its last registration/);
     }
     expectRecovery(site);
   } catch (error) {
@@ -196,7 +197,7 @@ function expectRecovery({ files, lines, programs, table }) {
       expected.map(({ address }) => address),
     );
   }
-  expect(table.heldCount).toBe(0);
+  expect(table.retainedCount).toBe(0);
   if (!files.has('/route/shop.example')) expect(lines.join()).toContain('| doozer import /');
 }
 

@@ -9,18 +9,18 @@ it('reports why a program cannot start, whether Node throws or emits the error',
   runDirectory.create();
   const file = join(state, 'file');
   writeFileSync(file, '');
-  const claim = { fd: null, release: () => undefined };
+  const lock = { fd: null, release: () => undefined };
   const output = { stdout: 'ignore', stderr: 'ignore' } as const;
   for (const cwd of [join(state, 'gone'), file]) {
     const plan = { runDirectory, processMarker: 'none', argv: ['true'], cwd, env: {} };
-    expect(await startProgram(plan, claim, output, () => true).exited).toEqual({
+    expect(await startProgram(plan, lock, output, () => true).exited).toEqual({
       status: null,
       reason: `cannot start: its directory ${cwd} does not exist`,
     });
   }
   const argv = ['x'.repeat(1_000_000)];
   const plan = { runDirectory, processMarker: 'none', argv, cwd: state, env: {} };
-  expect((await startProgram(plan, claim, output, () => true).exited).reason).toBe(
+  expect((await startProgram(plan, lock, output, () => true).exited).reason).toBe(
     'cannot start: spawn E2BIG',
   );
 });

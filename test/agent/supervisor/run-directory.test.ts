@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { acquireName, programClaimName } from '../../../src/agent/supervisor/claim.ts';
 import { RunDirectory, supervise } from '../../../src/agent/supervisor/index.ts';
+import { acquireName, programLockName } from '../../../src/agent/supervisor/machine-lock.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { createPlan } from './plan.ts';
 import { createTestRun, until } from './runs.ts';
@@ -63,7 +63,7 @@ it.runIf(process.platform === 'linux')(
   async () => {
     const run = createTestRun();
     run.folder.create();
-    const lock = await acquireName(programClaimName(run.folder.processMarker()));
+    const lock = await acquireName(programLockName(run.folder.processMarker()));
     const holder = spawn('sleep', ['600'], { stdio: ['ignore', 'ignore', 'ignore', lock.fd] });
     lock.release();
     try {

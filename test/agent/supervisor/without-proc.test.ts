@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { claimByFile } from '../../../src/agent/supervisor/claim.ts';
+import { lockByFile } from '../../../src/agent/supervisor/machine-lock.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { createTestRun, isRunning, until } from './runs.ts';
 import { canHideProc, startWithoutProc } from './without-proc.ts';
@@ -53,11 +53,11 @@ it('the file-based lock is denied only while the process that holds it is runnin
   const claims = () => readdirSync(folder.path).filter((name) => name.startsWith('claim.'));
   const stale = `claim.${process.ppid}.0`;
   folder.writeFirstLine(stale, '');
-  const claim = claimByFile(folder.path);
+  const claim = lockByFile(folder.path);
   expect(claim).not.toBeNull();
   claim?.release();
   expect(claims()).toEqual([]);
   const live = `claim.${process.ppid}.${readProcess(process.ppid)?.start}`;
   folder.writeFirstLine(live, '');
-  expect([claimByFile(folder.path), claims()]).toEqual([null, [live]]);
+  expect([lockByFile(folder.path), claims()]).toEqual([null, [live]]);
 });

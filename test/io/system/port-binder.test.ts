@@ -20,8 +20,8 @@ const dial = (address: string) =>
   );
 
 it('holds a port that the system chose before and between handlers', async () => {
-  const [address = ''] = await binder.claim(['127.0.0.1:0']);
-  expect(await binder.claim([address])).toEqual([address]);
+  const [address = ''] = await binder.reserve(['127.0.0.1:0']);
+  expect(await binder.reserve([address])).toEqual([address]);
   expect(await dial(address)).toBe('ECONNRESET');
   const first = await binder.open(address, replyWith('first'));
   await expect(binder.open(address, replyWith('rival'))).rejects.toThrow('in use');
@@ -37,7 +37,7 @@ it('holds a port that the system chose before and between handlers', async () =>
 });
 
 it('refuses connections at a numbered port that is not served', async () => {
-  const [address = ''] = await binder.claim(await findFreeAddresses(1));
+  const [address = ''] = await binder.reserve(await findFreeAddresses(1));
   expect(await dial(address)).toBe('ECONNREFUSED');
   const port = await binder.open(address, replyWith('served'));
   expect(await dial(address)).toBe('served');
@@ -47,7 +47,7 @@ it('refuses connections at a numbered port that is not served', async () => {
 
 it('rejects an address that is given twice, and frees it', async () => {
   const [address = ''] = await findFreeAddresses(1);
-  await expect(binder.claim([address, address])).rejects.toMatchObject({
+  await expect(binder.reserve([address, address])).rejects.toMatchObject({
     code: 'ERR_ADDRESS_IN_USE',
   });
   expect(await dial(address)).toBe('ECONNREFUSED');

@@ -1,4 +1,4 @@
-// A store that denies deletion retains every increment and link.
+// A store that denies deletion retains every increment and continuation.
 import { expect, test } from 'vitest';
 import { noBytes } from '../../../src/base/index.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
@@ -9,15 +9,15 @@ import {
   runMaintenance,
 } from '../../../src/server/backup/index.ts';
 import { listRecentIncrements } from '../../../src/server/backup/log-listing.ts';
-import { formatIncrementName, linkName } from '../../../src/server/backup/names.ts';
+import { continuationName, formatIncrementName } from '../../../src/server/backup/names.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 import { createBackupFixture, dayMs, firstFrom, hourMs } from './fixture.ts';
 
-/** Adds an unreadable increment with its link. */
+/** Adds an unreadable increment with its continuation. */
 function addIncrement({ fakeCluster: { lineage, wallFrom }, store }, firstIndex, lastIndex) {
   const range = { firstIndex, lastIndex, wallMs: wallFrom, isFinal: lastIndex > firstIndex };
   const name = formatIncrementName(lineage, range, new Uint8Array(8));
-  for (const each of [name, linkName(lineage, firstIndex)])
+  for (const each of [name, continuationName(lineage, firstIndex)])
     store.objects.set(each, { bytes: noBytes, storedMs: wallFrom });
   return name;
 }

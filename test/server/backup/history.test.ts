@@ -43,14 +43,15 @@ async function withImage() {
 }
 
 const sideOf = (copier) => copier.report().conflict?.kind ?? null;
-const linkNames = ({ objects }) => [...objects.keys()].filter((name) => name.includes('/next/'));
+const continuationNames = ({ objects }) =>
+  [...objects.keys()].filter((name) => name.includes('/next/'));
 
 test('an idle cluster notices that its copy has continued the log, and both report it', async () => {
   const { clock, copy, first, note, expectRestores, startCopier } = await withImage();
   copy.term++;
   copy.set('/staging');
   const second = startCopier(copy);
-  await clock.advance(limits.backupLinkCheckMs + 3000);
+  await clock.advance(limits.backupContinuationCheckMs + 3000);
   expect([sideOf(first), sideOf(second), await note()]).toEqual(['diverged', 'stored', 'fork']);
   expect(first.report().trouble).toMatch(
     /have diverged.*real cluster, `doozerd new-epoch --backup memory --force --yes DIR`.*copy, `doozerd new-epoch --copy --yes DIR`/,
@@ -99,13 +100,13 @@ test('a node without a majority does not take its lag for a second history', asy
   expect([sideOf(one), one.report().progress.storedIndex, await note()]).toEqual([null, 0, null]);
 });
 
-test('a copier finishes the upload of one that crashed after it had claimed the link', async () => {
+test('a copier finishes the upload of one that crashed after it had claimed the continuation', async () => {
   const { clock, original, first, store, note, expectRestores, startCopier } = await withImage();
   store.chooseFault = (call) => (call === 'create' ? 'unreachable' : null);
-  original.set('/linked');
+  original.set('/claimed');
   await clock.advance(600);
   await first.stop();
-  expect(linkNames(store)).toHaveLength(incrementNames(store).length + 1);
+  expect(continuationNames(store)).toHaveLength(incrementNames(store).length + 1);
   store.chooseFault = () => null;
   original.set('/later');
   startCopier(original);
@@ -114,9 +115,12 @@ test('a copier finishes the upload of one that crashed after it had claimed the 
   await expectRestores(original);
 });
 
-test('a damaged link does not stop the backup', async () => {
+test('a damaged continuation does not stop the backup', async () => {
   const { clock, original, store, expectRestores } = await withImage();
-  const name = linkNames(store)[0].replace(/\d{16}$/, String(original.index + 1).padStart(16, '0'));
+  const name = continuationNames(store)[0].replace(
+    /\d{16}$/,
+    String(original.index + 1).padStart(16, '0'),
+  );
   store.objects.set(name, { bytes: new Uint8Array(9), storedMs: 0 });
   original.set('/a');
   await clock.advance(2000);
@@ -219,14 +223,14 @@ test('a store that ignores conditions still separates histories that do not writ
   await expectRestores(copy);
 });
 
-test('maintenance deletes the links of merged increments', async () => {
+test('maintenance deletes the continuations of merged increments', async () => {
   const { clock, first, store, busy, upkeep } = await withImage();
   await busy(10);
   await first.stop();
-  expect(linkNames(store).length).toBeGreaterThan(10);
+  expect(continuationNames(store).length).toBeGreaterThan(10);
   upkeep();
   await clock.advance(6 * hourMs);
-  expect([incrementNames(store).length, linkNames(store).length]).toEqual([1, 0]);
+  expect([incrementNames(store).length, continuationNames(store).length]).toEqual([1, 0]);
 });
 
 test('maintenance warns while the store lacks the space for the full copy of a restore', async () => {

@@ -39,7 +39,7 @@ const membershipOf = (
  * Parses a node's digest report. `A 64:x 128:y` means that A had digest x at index 64 and y at 128;
  * `64/2:x` means behaviour version 2.
  */
-const parseClaim = (text: string) => {
+const parseReport = (text: string) => {
   const [letter = '', ...points] = text.split(' ');
   return {
     node: idOf(letter),
@@ -51,20 +51,20 @@ const parseClaim = (text: string) => {
   };
 };
 
-const compare = (self: string, membership: Membership, ...claims: string[]): DigestComparison =>
-  compareDigests(idOf(self), membership, claims.map(parseClaim));
+const compare = (self: string, membership: Membership, ...reports: string[]): DigestComparison =>
+  compareDigests(idOf(self), membership, reports.map(parseReport));
 
 const abc = membershipOf('ABC');
 
 test('a node has diverged if the other two of three voters agree on another digest', () => {
-  const claims = ['A 64:x', 'B 64:y', 'C 64:x'];
-  expect(compare('B', abc, ...claims).ownDivergence).toEqual({
+  const reports = ['A 64:x', 'B 64:y', 'C 64:x'];
+  expect(compare('B', abc, ...reports).ownDivergence).toEqual({
     index: 64,
     ownDigest: 'y',
     majorityDigest: 'x',
     majorityVoters: ids('AC'),
   });
-  expect(compare('A', abc, ...claims)).toEqual({
+  expect(compare('A', abc, ...reports)).toEqual({
     ownDivergence: null,
     divergedPeers: ids('B'),
     dispute: null,
@@ -122,8 +122,8 @@ test('a majority digest at one index resolves a disagreement without a majority 
 });
 
 test('reports the latest index that shows the divergence', () => {
-  const claims = ['A 64:x 128:u', 'B 64:y 128:v', 'C 64:x 128:u'];
-  expect(compare('B', abc, ...claims).ownDivergence?.index).toBe(128);
+  const reports = ['A 64:x 128:u', 'B 64:y 128:v', 'C 64:x 128:u'];
+  expect(compare('B', abc, ...reports).ownDivergence?.index).toBe(128);
 });
 
 /**
@@ -183,10 +183,10 @@ function digestsOfB() {
   return { digests, beat };
 }
 
-const sent = (boot: number, n: number, ...claims: string[]) => ({
+const sent = (boot: number, n: number, ...reports: string[]) => ({
   kind: 'digest' as const,
   term: term(1),
-  claims: claims.map((text) => ({ ...parseClaim(text), boot: bootNumber(boot), n })),
+  reports: reports.map((text) => ({ ...parseReport(text), boot: bootNumber(boot), n })),
 });
 
 test('the later of two digest reports from a node counts, whatever their arrival order', () => {
@@ -215,7 +215,7 @@ test('a follower sends only its own digests, once per comparison round to each p
   const { digests, beat } = digestsOfB();
   digests.onMessage(sent(1, 7, 'A 64/0:x', 'C 64/0:x'));
   const message = digests.takeMessageFor(idOf('A'));
-  expect(message?.kind === 'digest' && message.claims.map(({ node }) => letterOf(node))).toEqual([
+  expect(message?.kind === 'digest' && message.reports.map(({ node }) => letterOf(node))).toEqual([
     'B',
   ]);
   expect(digests.takeMessageFor(idOf('A'))).toBeNull();

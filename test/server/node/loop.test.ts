@@ -92,7 +92,7 @@ class LoopHarness {
       snapshotReceiver: {
         discardIfPassedToCore: () => note('begin'),
         takeRaftInput: () => null,
-        claimForInstall: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
+        takeForInstall: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
       },
       snapshotWriter: { isDue: false, onApplied: () => {} },
       revisionWaiters: { onRevisionReached: () => {} },

@@ -151,7 +151,7 @@ function installed(receiver: SnapshotReceiver): TreeState | null {
   const input = receiver.takeRaftInput();
   const { state } =
     input?.kind === 'message' && input.message.kind === 'snapshot'
-      ? receiver.claimForInstall(input.message.meta.index)
+      ? receiver.takeForInstall(input.message.meta.index)
       : { state: null };
   receiver.discardIfPassedToCore();
   return state;

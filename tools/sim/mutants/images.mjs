@@ -3,10 +3,10 @@ const wanted = { images: true };
 
 export const images = [
   {
-    id: 'upload-without-link',
+    id: 'upload-without-continuation',
     bug: 'a cluster and its copy from disk images both continue the stored log',
     wanted,
-    file: 'src/server/backup/history/links.js',
+    file: 'src/server/backup/history/continuations.js',
     edits: [
       ['const { store, key } = backupStore;', 'return null; const { store, key } = backupStore;'],
     ],

@@ -174,8 +174,8 @@ export const node = [
     test: 'test/server/node/digest-exchange.test.ts',
     edits: [
       [
-        'this.#comparison = compareDigests(this.#deps.id, membership, claims);',
-        'const { leader } = this.#deps.raft;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#comparison = compareDigests(this.#deps.id, sole, claims);',
+        'this.#comparison = compareDigests(this.#deps.id, membership, reports);',
+        'const { leader } = this.#deps.raft;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#comparison = compareDigests(this.#deps.id, sole, reports);',
       ],
     ],
   },

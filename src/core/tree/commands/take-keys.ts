@@ -76,7 +76,7 @@ export function takeKeys(draft: Draft, state: TreeState, command: TakeKeys): Rep
   const space = begin === null ? current : restartAt(current, begin, old === undefined, command);
   if ('code' in space) return space;
   if (begin === null && space.form !== 'uuid' && isKeySpaceOnHold(draft, file))
-    return heldRefusal(space, command);
+    return onHoldRefusal(space, command);
   if (count > remainingKeys(space)) return exhaustedRefusal(space, command);
   const { form } = space;
   const sets = space.sets + (count > 0 ? 1 : 0);
@@ -174,7 +174,7 @@ function restartAt(
   }
 }
 
-function heldRefusal({ form }: KeySpace, command: TakeKeys): Refusal {
+function onHoldRefusal({ form }: KeySpace, command: TakeKeys): Refusal {
   const { space } = command;
   const where =
     form === 'number'

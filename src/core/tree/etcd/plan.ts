@@ -4,7 +4,7 @@ import { matchesRelation, matchesValue } from '../commands/transaction.ts';
 import type { Steps } from '../steps.ts';
 import { findComparedEtcdValue } from '../values.ts';
 import type { EtcdKeys } from './history.ts';
-import { checkEtcdRevision, countHeldEtcdKeys, findRanks } from './ranges.ts';
+import { checkEtcdRevision, countRetainedEtcdKeys, findRanks } from './ranges.ts';
 import type { EtcdState } from './state.ts';
 import type {
   EtcdCompare,
@@ -75,7 +75,7 @@ export function checkReads(etcd: EtcdState, { operations }: TxnPlan): EtcdReason
 /** Returns an upper bound on the keys that a range returns, except those that its transaction puts. */
 function estimateReadKeys(etcd: EtcdState, range: EtcdRange): number {
   const limit = range.limit > 0 ? range.limit : Number.POSITIVE_INFINITY;
-  return Math.min(countHeldEtcdKeys(etcd, range), limit);
+  return Math.min(countRetainedEtcdKeys(etcd, range), limit);
 }
 
 function* scanSelect(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): ValueScan<void> {

@@ -52,7 +52,7 @@ export function readEtcdKey({ keys }: EtcdState, range: EtcdRange): EtcdRangeRes
 }
 
 /** Returns an upper bound on the keys that reading a range holds at once, in the state `etcd`. */
-export function countHeldEtcdKeys({ keys, history }: EtcdState, range: EtcdRange): number {
+export function countRetainedEtcdKeys({ keys, history }: EtcdState, range: EtcdRange): number {
   if (range.countOnly || range.rangeEnd === '') return 1;
   const [from, to] = findRanks(keys, range);
   // Every change since the revision could have deleted a key in the range.

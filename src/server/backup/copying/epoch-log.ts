@@ -10,7 +10,7 @@ import { ForkError } from '../history/fork.ts';
 import type { EpochRefusal } from '../history/grants.ts';
 import { StoredHistory, type StoredHistoryDeps } from '../history/stored-history.ts';
 import { hasOnlyBookkeeping, storeIncrement } from '../increment.ts';
-import { chunkName, linkName } from '../names.ts';
+import { chunkName, continuationName } from '../names.ts';
 import type { NodeResponse } from '../node-view.ts';
 import { dateAfter } from '../store-clock.ts';
 import {
@@ -45,7 +45,7 @@ export class EpochLog {
   #listingStartIndex = 0;
   #uploadedDigestIndex = 0;
   #uploadedAtMs = 0;
-  #linkCheckedAtMs = 0;
+  #continuationCheckedAtMs = 0;
   /** The oldest object that a restore of the latest state was last known to need. */
   #baseName: string | null = null;
   /** The last stored index when the end was read. It exceeds `storedIndex` while a gap is being filled. */
@@ -118,12 +118,15 @@ export class EpochLog {
    * Returns true if a periodic check finds that another copier has claimed the log after `end`. This
    * is how an idle cluster notices its copy.
    */
-  async pollNextLink(end: StoredLogEnd): Promise<boolean> {
+  async pollContinuation(end: StoredLogEnd): Promise<boolean> {
     const nowMs = this.#deps.clock.now();
-    if (nowMs - Math.max(this.#linkCheckedAtMs, this.#uploadedAtMs) < limits.backupLinkCheckMs)
+    if (
+      nowMs - Math.max(this.#continuationCheckedAtMs, this.#uploadedAtMs) <
+      limits.backupContinuationCheckMs
+    )
       return false;
-    this.#linkCheckedAtMs = nowMs;
-    return this.#exists(linkName(this.lineage, end.lastEntry.index + 1));
+    this.#continuationCheckedAtMs = nowMs;
+    return this.#exists(continuationName(this.lineage, end.lastEntry.index + 1));
   }
 
   async #exists(name: string): Promise<boolean> {
@@ -145,7 +148,7 @@ export class EpochLog {
   ): Promise<StoredLogEnd | null> {
     const { clock, node } = this.#deps;
     const { index } = end.lastEntry;
-    const response = await this.history.linkEntries(own, index, isStopping, signal);
+    const response = await this.history.claimEntries(own, index, isStopping, signal);
     if (response === null) return null;
     const bootstrapEnd = index === 0 ? await this.#storeBootstrapState(response, signal) : null;
     if (bootstrapEnd !== null) return bootstrapEnd;
@@ -197,7 +200,7 @@ export class EpochLog {
     const { pieces } = await node.openSnapshot(signal);
     const after = end.lastEntry.index;
     const stored = await storeSnapshot(this.#deps, this.lineage, pieces, async (meta) => {
-      await this.history.linkFullCopy(nodeState, after, meta, signal);
+      await this.history.claimFullCopy(nodeState, after, meta, signal);
       return dateAfter(this.#deps.store, end.lastEntryWallMs, await node.dateState(meta, signal));
     });
     const { index, term } = stored.meta;

@@ -1,11 +1,11 @@
 // Detects that the store has entries which are not in the cluster's log.
 import { ClusterError, sameBytes } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
-import type { LogLink } from '../../../protocol/index.ts';
+import type { Continuation } from '../../../protocol/index.ts';
 import { identifyEntry, isSameEntry } from '../entries.ts';
 import type { NodeResponse, NodeView } from '../node-view.ts';
 import type { StoredLogEnd } from '../stored-end.ts';
-import { createLink } from './links.ts';
+import { createContinuation } from './continuations.ts';
 
 export class ForkError extends ClusterError {
   /** The stored entry that the cluster lacks. */
@@ -53,23 +53,24 @@ export class LogComparer {
     return 'same';
   }
 
-  /** Compares only the term of the link's last entry. */
-  compareLinkEnd(nodeState: NodeResponse, { last }: LogLink): Promise<Comparison> {
+  /** Compares only the term of the continuation's last entry. */
+  compareContinuationEnd(nodeState: NodeResponse, { last }: Continuation): Promise<Comparison> {
     const lastEntry = { ...last, hash: new Uint8Array() };
     return this.compareEnd(nodeState, { lastEntry, secondToLastEntry: lastEntry });
   }
 
   /**
-   * Returns the entries that may be uploaded although another copier has linked them first, or `null`
-   * if the node does not have them yet. `own` starts where that link does.
+   * Returns the entries that may be uploaded although another copier has claimed them first, or `null`
+   * if the node does not have them yet. `own` starts where that continuation does.
    */
-  async follow(own: NodeResponse, link: LogLink): Promise<NodeResponse | null> {
-    if ((await this.compareLinkEnd(own, link)) === 'behind') return null;
-    // The link of a full copy does not describe entries.
-    if (link.hash.length === 0) return own;
-    const linked = await this.#node.readEntriesThrough(own, link.last.index, this.#signal);
-    if (linked === null) return null;
-    if (!sameBytes(createLink(linked.entries).hash, link.hash)) throw new ForkError(link.last);
-    return linked;
+  async follow(own: NodeResponse, continuation: Continuation): Promise<NodeResponse | null> {
+    if ((await this.compareContinuationEnd(own, continuation)) === 'behind') return null;
+    // The continuation of a full copy does not describe entries.
+    if (continuation.hash.length === 0) return own;
+    const claimed = await this.#node.readEntriesThrough(own, continuation.last.index, this.#signal);
+    if (claimed === null) return null;
+    if (!sameBytes(createContinuation(claimed.entries).hash, continuation.hash))
+      throw new ForkError(continuation.last);
+    return claimed;
   }
 }

@@ -1,7 +1,7 @@
 // What one copier knows about whose history the store has in an epoch.
 import { ClusterError, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
-import type { LogLink } from '../../../protocol/index.ts';
+import type { Continuation } from '../../../protocol/index.ts';
 import type { BackupStore } from '../catalogue.ts';
 import { noHash } from '../entries.ts';
 import { addNote, type SettledEpochs } from '../epochs.ts';
@@ -10,8 +10,8 @@ import type { NodeResponse, NodeView } from '../node-view.ts';
 import type { StoredLogEnd } from '../stored-end.ts';
 import type { HistoryConflict } from '../types.ts';
 import { describeConflict } from './conflict.ts';
+import { claimContinuation, createContinuation } from './continuations.ts';
 import { ForkError, LogComparer } from './fork.ts';
-import { claimLink, createLink } from './links.ts';
 import type { OpenNote } from './notes.ts';
 
 export type StoredHistoryDeps = BackupStore & {
@@ -126,22 +126,22 @@ export class StoredHistory {
 
   /**
    * Claims the log after `afterIndex`, where the entries of `own` start. Returns the entries that may
-   * be uploaded, or `null` if another copier has linked some that the node does not have yet.
+   * be uploaded, or `null` if another copier has claimed some that the node does not have yet.
    */
-  async linkEntries(
+  async claimEntries(
     own: NodeResponse,
     afterIndex: number,
     isStopping: boolean,
     signal: AbortSignal,
   ): Promise<NodeResponse | null> {
-    const other = await this.#claim(afterIndex, createLink(own.entries));
+    const other = await this.#claim(afterIndex, createContinuation(own.entries));
     if (other === null) return own;
     if (isStopping && other.last.index > own.committed.index) return null;
     return new LogComparer(this.#deps.node, signal).follow(own, other);
   }
 
-  /** Claims the log from `afterIndex` up to a full copy, following any links whose uploads have not arrived. */
-  async linkFullCopy(
+  /** Claims the log from `afterIndex` up to a full copy, following any continuations whose uploads have not arrived. */
+  async claimFullCopy(
     nodeState: NodeResponse,
     afterIndex: number,
     { index, term }: Position,
@@ -152,13 +152,13 @@ export class StoredHistory {
       const other = await this.#claim(at, { last: { index, term }, hash: noHash });
       if (other === null) return;
       at = other.last.index;
-      if ((await comparer.compareLinkEnd(nodeState, other)) === 'behind')
+      if ((await comparer.compareContinuationEnd(nodeState, other)) === 'behind')
         throw new ClusterError('ERR_NO_LEADER', `the node has not applied index ${at} yet`);
     }
   }
 
-  #claim(afterIndex: number, link: LogLink): Promise<LogLink | null> {
+  #claim(afterIndex: number, continuation: Continuation): Promise<Continuation | null> {
     const { holdsClaims, lineage } = this.#deps;
-    return claimLink(this.#deps, lineage, afterIndex + 1, link, holdsClaims);
+    return claimContinuation(this.#deps, lineage, afterIndex + 1, continuation, holdsClaims);
   }
 }

@@ -406,14 +406,14 @@ export class ReplicaFeed implements PeerLinks {
     this.#term = term(Math.max(this.#term, known, committed.term, last.term));
     const voters = listVoters(membership);
     this.#digestSequence += 1;
-    const claims = voters.map((voter) => ({
+    const reports = voters.map((voter) => ({
       ...{ node: voter, boot: anyBoot, n: this.#digestSequence },
       points: digests,
     }));
     const append = { previous: from, commit: committed.index, entries } as const;
     this.#events?.onFrame(leader ?? this.#anyVoter(voters), anyBoot, {
       messages: [{ kind: 'appendRequest', term: this.#term, ...append }],
-      nodeMessages: [{ kind: 'digest', term: this.#term, claims }],
+      nodeMessages: [{ kind: 'digest', term: this.#term, reports }],
     });
     return { index: last.index, term: last.term };
   }

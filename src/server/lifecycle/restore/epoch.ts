@@ -95,7 +95,7 @@ export type EpochPlan = {
    * Key spaces that will issue no keys in the new epoch until an operator sets their starting
    * point.
    */
-  readonly heldSpaces: readonly string[];
+  readonly spacesOnHold: readonly string[];
 };
 
 /**
@@ -169,7 +169,7 @@ export async function startEpoch(
       revisionAfter: after.revision,
       voters: listVoters(membership),
       ...assessLog(log, nodeId),
-      heldSpaces: listKeySpacesOnHold(after),
+      spacesOnHold: listKeySpacesOnHold(after),
     };
     if (await decide(plan)) {
       if (known !== undefined)
@@ -181,7 +181,7 @@ export async function startEpoch(
       if (isReplica) await wal.setReplica(false);
       await wal.intent.clear();
     }
-    return { ...plan, heldSpaces: listKeySpacesOnHold(after) };
+    return { ...plan, spacesOnHold: listKeySpacesOnHold(after) };
   } finally {
     await Promise.resolve(withdrawIntent?.()).finally(() => wal.stop());
   }

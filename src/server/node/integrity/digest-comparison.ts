@@ -1,9 +1,9 @@
 import { type LogIndex, listVoters, type Membership, type NodeId } from '../../../base/index.ts';
 import { hasQuorum } from '../../../core/raft/index.ts';
-import type { DigestClaim, DigestPoint } from '../../../protocol/index.ts';
+import type { DigestPoint, DigestReport } from '../../../protocol/index.ts';
 
 /** The digests that a node reports for its tree. */
-type ReportedDigests = Pick<DigestClaim, 'node' | 'points'>;
+type ReportedDigests = Pick<DigestReport, 'node' | 'points'>;
 
 /** The voters grouped by the digest they report, at one index and behaviour version. */
 type DigestSplit = {
@@ -48,14 +48,14 @@ export type DigestComparison = {
 export function compareDigests(
   self: NodeId,
   membership: Membership,
-  claims: readonly ReportedDigests[],
+  reports: readonly ReportedDigests[],
 ): DigestComparison {
   const voters = new Set(listVoters(membership));
   let ownDivergence: Divergence | null = null;
   let dispute: DigestSplit | null = null;
   const outvoted = new Set<NodeId>();
   let isDecided = false;
-  for (const { index, nodesByDigest } of groupByPoint(claims)) {
+  for (const { index, nodesByDigest } of groupByPoint(reports)) {
     if (nodesByDigest.size < 2) continue;
     const majorityDigest = findMajority(membership, nodesByDigest);
     if (majorityDigest === null) {
@@ -83,9 +83,9 @@ export function compareDigests(
 /** Returns the digests on which a strict majority of all voters agrees, latest first. */
 export function findAgreedDigests(
   membership: Membership,
-  claims: readonly ReportedDigests[],
+  reports: readonly ReportedDigests[],
 ): readonly DigestPoint[] {
-  return groupByPoint(claims).flatMap(({ index, behaviourVersion, nodesByDigest }) => {
+  return groupByPoint(reports).flatMap(({ index, behaviourVersion, nodesByDigest }) => {
     const digest = findMajority(membership, nodesByDigest);
     return digest === null ? [] : [{ index, version: behaviourVersion, digest }];
   });
@@ -97,9 +97,9 @@ type DigestGroups = {
   nodesByDigest: Map<string, NodeId[]>;
 };
 
-function groupByPoint(claims: readonly ReportedDigests[]): readonly DigestGroups[] {
+function groupByPoint(reports: readonly ReportedDigests[]): readonly DigestGroups[] {
   const splits = new Map<string, DigestGroups>();
-  for (const { node, points } of claims) {
+  for (const { node, points } of reports) {
     for (const { index, version: behaviourVersion, digest } of points) {
       const key = `${index} ${behaviourVersion}`;
       const split = splits.get(key) ?? {

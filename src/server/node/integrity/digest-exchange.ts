@@ -8,7 +8,7 @@ import {
 } from '../../../base/index.ts';
 import type { TreeState } from '../../../core/tree/index.ts';
 import { formatStateDigest } from '../../../core/tree/index.ts';
-import type { DigestClaim, DigestPoint, NodeMessage } from '../../../protocol/index.ts';
+import type { DigestPoint, DigestReport, NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { compareDigests, type DigestComparison, findAgreedDigests } from './digest-comparison.ts';
 
@@ -38,11 +38,11 @@ export class DigestExchange {
    * The digests that each other member last reported. Those of former members are dropped in the
    * next comparison round.
    */
-  readonly #claimsByPeer = new Map<NodeId, DigestClaim>();
+  readonly #reportsByPeer = new Map<NodeId, DigestReport>();
   /** Peers that have not been sent this round's digests yet. */
   readonly #peersAwaitingRoundDigests = new Set<NodeId>();
   /** How many digest reports this node has created since it started. */
-  #ownClaimSequence = 0;
+  #ownReportSequence = 0;
   #nextRoundAtMs = 0;
   #comparison: DigestComparison = allAgree;
   #agreedDigests: readonly DigestPoint[] = [];
@@ -71,7 +71,7 @@ export class DigestExchange {
 
   /** Returns the members that have reported a state after `index`. */
   listPeersBeyond(index: number): NodeId[] {
-    return [...this.#claimsByPeer.values()]
+    return [...this.#reportsByPeer.values()]
       .filter(({ points }) => points.some((point) => point.index > index))
       .map(({ node }) => node);
   }
@@ -92,11 +92,11 @@ export class DigestExchange {
 
   onMessage(message: DigestMessage): void {
     const { membership } = this.#deps.raft;
-    for (const claim of message.claims) {
-      const { node } = claim;
+    for (const report of message.reports) {
+      const { node } = report;
       if (node === this.#deps.id || !isMember(membership, node)) continue;
-      const known = this.#claimsByPeer.get(node);
-      if (known === undefined || isLater(claim, known)) this.#claimsByPeer.set(node, claim);
+      const known = this.#reportsByPeer.get(node);
+      if (known === undefined || isLater(report, known)) this.#reportsByPeer.set(node, report);
     }
   }
 
@@ -107,14 +107,14 @@ export class DigestExchange {
   takeMessageFor(to: NodeId): NodeMessage | null {
     if (!this.#peersAwaitingRoundDigests.delete(to)) return null;
     const { term, role, membership } = this.#deps.raft;
-    const claims = [this.#ownClaim()];
+    const reports = [this.#ownReport()];
     if (role === 'leader') {
       const voters = listVoters(membership);
-      for (const claim of this.#claimsByPeer.values()) {
-        if (voters.includes(claim.node) && claim.node !== to) claims.push(claim);
+      for (const report of this.#reportsByPeer.values()) {
+        if (voters.includes(report.node) && report.node !== to) reports.push(report);
       }
     }
-    return { kind: 'digest', term, claims };
+    return { kind: 'digest', term, reports };
   }
 
   /**
@@ -125,26 +125,26 @@ export class DigestExchange {
     if (nowMs < this.#nextRoundAtMs) return false;
     this.#nextRoundAtMs = nowMs + limits.digestEveryMs;
     const { membership } = this.#deps.raft;
-    for (const id of this.#claimsByPeer.keys())
-      if (!isMember(membership, id)) this.#claimsByPeer.delete(id);
+    for (const id of this.#reportsByPeer.keys())
+      if (!isMember(membership, id)) this.#reportsByPeer.delete(id);
     this.#points.sample(state);
-    this.#ownClaimSequence++;
+    this.#ownReportSequence++;
     this.#peersAwaitingRoundDigests.clear();
     for (const id of membership.addresses.keys())
       if (id !== this.#deps.id) this.#peersAwaitingRoundDigests.add(id);
-    const own = this.#ownClaim();
-    const claims = [own, ...this.#claimsByPeer.values()];
-    this.#comparison = compareDigests(this.#deps.id, membership, claims);
-    this.#agreedDigests = findAgreedDigests(membership, claims).slice(0, agreedMax);
+    const own = this.#ownReport();
+    const reports = [own, ...this.#reportsByPeer.values()];
+    this.#comparison = compareDigests(this.#deps.id, membership, reports);
+    this.#agreedDigests = findAgreedDigests(membership, reports).slice(0, agreedMax);
     this.#consecutiveDisputeRoundCount =
       this.#comparison.dispute === null ? 0 : this.#consecutiveDisputeRoundCount + 1;
     this.#logDisagreement();
     return true;
   }
 
-  #ownClaim(): DigestClaim {
+  #ownReport(): DigestReport {
     const { id, boot } = this.#deps;
-    return { node: id, boot, n: this.#ownClaimSequence, points: this.#points.all() };
+    return { node: id, boot, n: this.#ownReportSequence, points: this.#points.all() };
   }
 
   /**
@@ -177,7 +177,7 @@ export class DigestExchange {
   }
 }
 
-const isLater = (a: DigestClaim, b: DigestClaim): boolean =>
+const isLater = (a: DigestReport, b: DigestReport): boolean =>
   a.boot > b.boot || (a.boot === b.boot && a.n > b.n);
 
 /**

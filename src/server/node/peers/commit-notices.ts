@@ -5,7 +5,7 @@ import type { Outbox } from './outbox.ts';
 
 /** How long a notice waits for entries. Watches on followers see the last write of a series this late. */
 const holdMs = 3;
-/** A notice that entries follow within `holdMs` scores a point. Notices are held from this score on. */
+/** A notice that entries follow within `holdMs` scores a point. Notices are delayed from this score on. */
 const scoreMin = 16;
 const scoreMax = 32;
 /** The cost of any other notice. A series survives two of them, as garbage collections may cause. */
@@ -20,7 +20,7 @@ export class CommitNotices {
   readonly #clock: Clock;
   readonly #outbox: Pick<Outbox, 'addRaftMessage'>;
   readonly #wakeLoop: () => void;
-  readonly #heldByPeer = new Map<NodeId, Message>();
+  readonly #delayedByPeer = new Map<NodeId, Message>();
   #timer: Timer | null = null;
   /** When the core produced the last notice, or `null` once that has been rated. */
   #noticeAtMs: number | null = null;
@@ -35,10 +35,10 @@ export class CommitNotices {
   /** Adds a message of the core to the outbox, unless it is a notice that can wait. */
   sendOrHold(to: NodeId, message: Message): void {
     if (message.kind !== 'appendRequest') {
-      const held = this.#takeHeld(to);
-      if (held !== undefined) this.#outbox.addRaftMessage(to, held);
+      const delayed = this.#takeDelayed(to);
+      if (delayed !== undefined) this.#outbox.addRaftMessage(to, delayed);
     } else if (message.entries.length > 0) {
-      this.#takeHeld(to);
+      this.#takeDelayed(to);
       if (this.#noticeAtMs !== null) this.#rate(this.#clock.now() - this.#noticeAtMs <= holdMs);
     } else {
       this.#noticeAtMs = this.#clock.now();
@@ -47,16 +47,16 @@ export class CommitNotices {
     this.#outbox.addRaftMessage(to, message);
   }
 
-  /** Sends the held notices, and the next ones at once. Call when a follower will wait for a commit. */
+  /** Sends the delayed notices, and the next ones at once. Call when a follower will wait for a commit. */
   endSeries(): void {
     this.#score = 0;
-    this.#sendHeld();
+    this.#sendDelayed();
   }
 
-  #sendHeld(): void {
+  #sendDelayed(): void {
     if (this.#timer === null) return;
-    for (const [to, message] of this.#heldByPeer) {
-      this.#takeHeld(to);
+    for (const [to, message] of this.#delayedByPeer) {
+      this.#takeDelayed(to);
       this.#outbox.addRaftMessage(to, message);
     }
     this.#wakeLoop();
@@ -70,18 +70,18 @@ export class CommitNotices {
   }
 
   #hold(to: NodeId, message: Message): void {
-    this.#heldByPeer.set(to, message);
+    this.#delayedByPeer.set(to, message);
     this.#timer ??= this.#clock.after(holdMs, () => {
       this.#rate(false);
-      this.#sendHeld();
+      this.#sendDelayed();
     });
   }
 
-  #takeHeld(to: NodeId): Message | undefined {
+  #takeDelayed(to: NodeId): Message | undefined {
     if (this.#timer === null) return undefined;
-    const message = this.#heldByPeer.get(to);
-    this.#heldByPeer.delete(to);
-    if (this.#heldByPeer.size === 0) {
+    const message = this.#delayedByPeer.get(to);
+    this.#delayedByPeer.delete(to);
+    if (this.#delayedByPeer.size === 0) {
       this.#timer.cancel();
       this.#timer = null;
     }

@@ -143,7 +143,7 @@ export class SnapshotReceiver {
   }
 
   /** Returns the received snapshot, which the core has decided to install at `index`. */
-  claimForInstall(index: LogIndex): ReceivedSnapshot {
+  takeForInstall(index: LogIndex): ReceivedSnapshot {
     const received = this.#received;
     assert(
       received !== null && this.#wasPassedToCore,

@@ -18,7 +18,7 @@ type ProposalGateDeps = Pick<CommonDeps, 'clock' | 'logger' | 'options' | 'owner
   readonly values: Values;
 };
 
-/** The held proposals that are submitted before the event loop gets a turn. */
+/** The waiting proposals that are submitted before the event loop gets a turn. */
 const releasedAtOnceMax = 256;
 
 /**
@@ -28,7 +28,7 @@ const releasedAtOnceMax = 256;
  */
 export class ProposalGate {
   readonly #deps: ProposalGateDeps;
-  readonly #held = new WaitingWrites();
+  readonly #waiting = new WaitingWrites();
   #isReleasing = false;
 
   constructor(deps: ProposalGateDeps) {
@@ -37,24 +37,24 @@ export class ProposalGate {
 
   mustHold(write: Write): boolean {
     const mustKeepOrder =
-      this.#held.size > 0 && !isClusterCommand(write) && !this.#held.mayBeOvertakenBy(write);
+      this.#waiting.size > 0 && !isClusterCommand(write) && !this.#waiting.mayBeOvertakenBy(write);
     return mustKeepOrder || this.#needsLoad(write.command);
   }
 
   hold(write: Write, nowMs: number): void {
-    if (this.#held.isFull)
+    if (this.#waiting.isFull)
       return write.waiter.onFailed(overloadedError('writes', limits.waitingWritesMax));
-    this.#held.add(write, nowMs);
+    this.#waiting.add(write, nowMs);
     if (!this.#isReleasing) this.#releaseInOrder();
   }
 
   expire(nowMs: number): void {
     const { requestTimeoutMs } = this.#deps.options;
-    this.#held.failArrivedBy(nowMs - requestTimeoutMs, () => slowLoadError(requestTimeoutMs));
+    this.#waiting.failArrivedBy(nowMs - requestTimeoutMs, () => slowLoadError(requestTimeoutMs));
   }
 
   failAll(): void {
-    this.#held.failArrivedBy(Number.POSITIVE_INFINITY, () => unavailableError('stopped'));
+    this.#waiting.failArrivedBy(Number.POSITIVE_INFINITY, () => unavailableError('stopped'));
   }
 
   #needsLoad(command: Command): boolean {
@@ -67,26 +67,26 @@ export class ProposalGate {
   #releaseInOrder(): void {
     const { applier, clock } = this.#deps;
     for (let count = 0; count < releasedAtOnceMax; count++) {
-      const next = this.#held.oldest?.write;
+      const next = this.#waiting.oldest?.write;
       this.#isReleasing = next !== undefined;
       if (next === undefined) return;
       if (this.#needsLoad(next.command))
         return this.#loadNextBatch(next, walkValuesRead(applier.state, next.command, 'essential'));
-      this.#held.removeOldest();
+      this.#waiting.removeOldest();
       this.#submitGuarded(next);
     }
     clock.soon(() => this.#releaseInOrder());
   }
 
   #loadNextBatch(write: Write, walk: ValueWalk): void {
-    if (this.#held.oldest?.write !== write) return this.#releaseInOrder();
+    if (this.#waiting.oldest?.write !== write) return this.#releaseInOrder();
     const { clock, values } = this.#deps;
     const { files, isLast } = takeValues(walk);
     const onLoaded = (error: ClusterError | null): void => {
       if (error === null && !isLast) return clock.soon(() => this.#loadNextBatch(write, walk));
       // It may have timed out meanwhile.
-      if (this.#held.oldest?.write === write) {
-        this.#held.removeOldest();
+      if (this.#waiting.oldest?.write === write) {
+        this.#waiting.removeOldest();
         if (error === null) this.#submitGuarded(write);
         else write.waiter.onFailed(error);
       }

@@ -29,7 +29,7 @@ type GuardedSpace = {
   pendingCeilings: CeilingMark[];
 };
 
-type HeldReply = {
+type WaitingReply = {
   readonly keySpace: string;
   readonly requiredBackupIndex: number;
   /** One above the last key of the reply, or -1 for the form `number`, which a restore never repeats. */
@@ -47,7 +47,7 @@ type HeldReply = {
 export type KeyGuardDeps = {
   readonly clock: Clock;
   readonly appliedIndex: () => number;
-  readonly heldRepliesMax: number;
+  readonly waitingRepliesMax: number;
   readonly hasRestarted: boolean;
   /** Returns true if the last applied entry is of a live leader's term. */
   readonly isInCurrentTerm: () => boolean;
@@ -76,8 +76,8 @@ export class KeyGuard {
   readonly #spacesAwaitingBackup = new Map<string, GuardedSpace>();
   /** Key spaces that have issued at least half of the keys that a restore would skip. */
   readonly #spacesRunningLow = new Map<string, GuardedSpace>();
-  #heldReplies: HeldReply[] = [];
-  #hasEverHeldReply = false;
+  #waitingReplies: WaitingReply[] = [];
+  #hasEverDelayedReply = false;
   #backedUpIndex = 0;
   /**
    * When the wait for a needed backup upload started, or `null` if no upload is needed. Reset
@@ -175,13 +175,13 @@ export class KeyGuard {
 
   onConflict(): void {
     this.#trust.onConflict();
-    for (const { keySpace, onFailed } of this.#heldReplies.splice(0))
+    for (const { keySpace, onFailed } of this.#waitingReplies.splice(0))
       onFailed(conflictError(keySpace));
   }
 
   #releaseSafeReplies(): void {
-    const safe = new Set(this.#heldReplies.filter((reply) => this.#isSafe(reply)));
-    this.#heldReplies = this.#heldReplies.filter((reply) => !safe.has(reply));
+    const safe = new Set(this.#waitingReplies.filter((reply) => this.#isSafe(reply)));
+    this.#waitingReplies = this.#waitingReplies.filter((reply) => !safe.has(reply));
     for (const { release } of safe) release();
   }
 
@@ -196,15 +196,15 @@ export class KeyGuard {
 
   /** Rejects a request before it consumes keys, if its reply would only time out. */
   #checkRequest({ begin, count, form, space: name }: TakeKeys): ClusterError | null {
-    const { heldRepliesMax } = this.#deps;
+    const { waitingRepliesMax } = this.#deps;
     const space = this.#spaces.get(name);
     if (begin !== null || (space === undefined && form !== 'short')) return null;
     if (this.#trust.hasConflict) return conflictError(name);
     if (space !== undefined && space.nextKey + count <= space.safeKeyCeiling) return null;
     const isStalled = this.#backupStalledMs >= limits.backupKeysWaitMs;
     if (isStalled && !this.#trust.isComparing(this.#backedUpIndex)) return notBackedUp(name, '');
-    return this.#heldReplies.length >= heldRepliesMax
-      ? overloadedError('requests for keys', heldRepliesMax)
+    return this.#waitingReplies.length >= waitingRepliesMax
+      ? overloadedError('requests for keys', waitingRepliesMax)
       : null;
   }
 
@@ -221,11 +221,11 @@ export class KeyGuard {
    * has consumed no keys.
    */
   #postpone({ space: keySpace }: TakeKeys, waiter: ProposalWaiter, propose: () => void): void {
-    const { clock, heldRepliesMax } = this.#deps;
-    if (this.#heldReplies.length >= heldRepliesMax)
-      return waiter.onFailed(overloadedError('requests for keys', heldRepliesMax));
+    const { clock, waitingRepliesMax } = this.#deps;
+    if (this.#waitingReplies.length >= waitingRepliesMax)
+      return waiter.onFailed(overloadedError('requests for keys', waitingRepliesMax));
     this.#trust.onRequest();
-    this.#heldReplies.push({
+    this.#waitingReplies.push({
       keySpace,
       requiredBackupIndex: 1,
       endKey: Number.POSITIVE_INFINITY,
@@ -234,8 +234,8 @@ export class KeyGuard {
       onFailed: (error) => waiter.onFailed(error),
       isApplied: false,
     });
-    this.#hasEverHeldReply = true;
-    if (this.#heldReplies.length === 1) this.#requestUpload();
+    this.#hasEverDelayedReply = true;
+    if (this.#waitingReplies.length === 1) this.#requestUpload();
     this.#requestUploadIfNeeded();
   }
 
@@ -252,7 +252,7 @@ export class KeyGuard {
         this.#onKeysDrawn(appliedIndex());
         const endKey = reply.form === 'short' ? reply.first + reply.count : -1;
         const deadlineMs = clock.now() + limits.backupKeysWaitMs;
-        const held = {
+        const waiting = {
           keySpace,
           requiredBackupIndex: appliedIndex(),
           endKey,
@@ -261,13 +261,13 @@ export class KeyGuard {
           onFailed,
           isApplied: true,
         };
-        if (this.#isSafe(held)) return release();
-        this.#heldReplies.push(held);
-        this.#hasEverHeldReply = true;
+        if (this.#isSafe(waiting)) return release();
+        this.#waitingReplies.push(waiting);
+        this.#hasEverDelayedReply = true;
         const wasAwaitingBackup = this.#awaitingBackupSinceMs !== null;
         this.#requestUploadIfNeeded();
         const isRequested = wasAwaitingBackup || this.#awaitingBackupSinceMs !== null;
-        if (!isRequested && this.#heldReplies.length === 1) this.#requestUpload();
+        if (!isRequested && this.#waitingReplies.length === 1) this.#requestUpload();
       },
     };
   }
@@ -284,9 +284,11 @@ export class KeyGuard {
     const { appliedIndex, isInCurrentTerm } = this.#deps;
     if (isInCurrentTerm()) this.#trust.onCurrentEntry(appliedIndex());
     const isComparing = isInCurrentTerm() && this.#trust.isComparing(this.#backedUpIndex);
-    if (this.#heldReplies.length > 0) this.#releaseSafeReplies();
-    const due = this.#heldReplies.findIndex(({ deadlineMs }) => isComparing || deadlineMs > nowMs);
-    const expired = this.#heldReplies.splice(0, due < 0 ? this.#heldReplies.length : due);
+    if (this.#waitingReplies.length > 0) this.#releaseSafeReplies();
+    const due = this.#waitingReplies.findIndex(
+      ({ deadlineMs }) => isComparing || deadlineMs > nowMs,
+    );
+    const expired = this.#waitingReplies.splice(0, due < 0 ? this.#waitingReplies.length : due);
     for (const { onFailed: failed, isApplied, keySpace } of expired) {
       failed(notBackedUp(keySpace, isApplied ? ' (the keys of this request are skipped)' : ''));
     }
@@ -294,16 +296,16 @@ export class KeyGuard {
       this.#lastDrawIndex > this.#backedUpIndex && nowMs >= this.#drawUploadDueAtMs;
     const needsUpload =
       this.#awaitingBackupSinceMs !== null ||
-      this.#heldReplies.length > 0 ||
+      this.#waitingReplies.length > 0 ||
       (isDrawOverdue && !this.#trust.hasConflict);
     if (needsUpload && nowMs - this.#uploadRequestedAtMs >= expediteEveryMs) this.#requestUpload();
   }
 
   failAll(error: ClusterError): void {
-    for (const { onFailed: failed } of this.#heldReplies.splice(0)) failed(error);
+    for (const { onFailed: failed } of this.#waitingReplies.splice(0)) failed(error);
   }
 
-  #isSafe({ endKey, requiredBackupIndex: index, keySpace }: HeldReply): boolean {
+  #isSafe({ endKey, requiredBackupIndex: index, keySpace }: WaitingReply): boolean {
     if (index <= this.#backedUpIndex) return true;
     return (
       this.#trust.mayIssue(this.#backedUpIndex) &&
@@ -326,7 +328,7 @@ export class KeyGuard {
   #requestUploadIfNeeded(): void {
     // After startup, every key space looks at risk until the first backup report arrives. Do not
     // request an early upload for that reason alone.
-    const isProgressKnown = this.#backedUpIndex > 0 || this.#hasEverHeldReply;
+    const isProgressKnown = this.#backedUpIndex > 0 || this.#hasEverDelayedReply;
     if (
       this.#awaitingBackupSinceMs !== null ||
       this.#spacesRunningLow.size === 0 ||

@@ -1,7 +1,7 @@
 // Estimates the memory of a read before it runs. Values are reserved later, part by part.
 import { limits } from '../../../../base/index.ts';
 import {
-  countHeldEtcdKeys,
+  countRetainedEtcdKeys,
   type EtcdOperation,
   type EtcdRange,
   type EtcdState,
@@ -11,7 +11,7 @@ import { etcdEstimates } from '../flow/estimates.ts';
 /** @param deletedCount Keys that are missing from `etcd`, but that the range may still return. */
 export function estimateRange(etcd: EtcdState, range: EtcdRange, deletedCount = 0): number {
   const { copiedKey, pastIndex, sortedKey } = etcdEstimates;
-  const count = countHeldEtcdKeys(etcd, range) + deletedCount;
+  const count = countRetainedEtcdKeys(etcd, range) + deletedCount;
   const isPast = range.revision > 0 && range.revision < etcd.revision;
   const indexBytes = isPast && range.rangeEnd !== '' ? pastIndex : 0;
   // A sort by value holds one whole value as its pivot.

@@ -92,7 +92,7 @@ export class EtcdPort {
   readonly #routes: Http2Routes;
   readonly #port: ListenerPort;
   readonly #transports = new Map<Socket, GrpcTransport | JsonTransport>();
-  readonly #heldSockets = new Set<Socket>();
+  readonly #waitingSockets = new Set<Socket>();
 
   constructor(deps: EtcdPortDeps & EtcdEndpoint, { etcd, probes, metrics }: EtcdServices) {
     this.#deps = deps;
@@ -162,7 +162,7 @@ export class EtcdPort {
   /** Announces the shutdown, lets pending calls finish, ends all streams and closes. */
   async stop(): Promise<void> {
     this.#port.stopAccepting();
-    for (const socket of this.#heldSockets) socket.destroy();
+    for (const socket of this.#waitingSockets) socket.destroy();
     this.#deps.server.accountUsages.failDelayedWrites();
     const isClosed = () => this.#port.connectionCount === 0;
     await drainAndClose(() => this.#transports.values(), this.#deps.clock, isClosed);
@@ -231,7 +231,7 @@ export class EtcdPort {
     if (startupGate !== null && (rejection !== null || startupGate.isOpen))
       return this.#serveHttp2(socket, first, rejection);
     const from = socket.remoteAddress ?? null;
-    const waiting = this.#heldSockets.add(socket);
+    const waiting = this.#waitingSockets.add(socket);
     socket.once('close', () => {
       if (waiting.delete(socket) && startupGate === null) tls?.certificates.reportUnadmitted(from);
     });

@@ -146,13 +146,16 @@ export class NodeAdmission {
     possibleNode: PossibleNode | null = null,
   ): ClientPermissions {
     const { certificate, proof } = possibleNode ?? { certificate: null, proof: 'notExpected' };
-    const { claim, machine } = this.#describeClient(address, possibleNode === null ? '' : program);
+    const { statedRole, machine } = this.#describeClient(
+      address,
+      possibleNode === null ? '' : program,
+    );
     const select = (): ClientPermissions => {
-      const facts = { ...this.#describeCredentials(certificate), proof, claim, machine };
+      const facts = { ...this.#describeCredentials(certificate), proof, statedRole, machine };
       return this.#permissionsByRole[classifyClient(facts)];
     };
     const dependsOnUsers =
-      this.#deps.secrets.rw === '' && (certificate !== null || claim !== 'none');
+      this.#deps.secrets.rw === '' && (certificate !== null || statedRole !== 'none');
     return dependsOnUsers ? new AuthDependentPermissions(this.#deps.node, select) : select();
   }
 
@@ -219,15 +222,18 @@ export class NodeAdmission {
   }
 
   /** A node calls itself `doozerd ID` or `doozerd replica`. */
-  #describeClient(address: string, program: string): Pick<ClientFacts, 'claim' | 'machine'> {
+  #describeClient(address: string, program: string): Pick<ClientFacts, 'statedRole' | 'machine'> {
     const { isLinkedFrom, isMemberMachine } = this.#deps;
     const isTrusted = isMemberMachine?.(address) !== false;
     if (!program.startsWith('doozerd'))
-      return { claim: 'none', machine: isTrusted ? 'trusted' : 'remote' };
-    const claim = program.startsWith('doozerd replica') ? 'replica' : 'member';
-    if (isTrusted) return { claim, machine: 'trusted' };
+      return { statedRole: 'none', machine: isTrusted ? 'trusted' : 'remote' };
+    const statedRole = program.startsWith('doozerd replica') ? 'replica' : 'member';
+    if (isTrusted) return { statedRole, machine: 'trusted' };
     const id = parseNodeId(program.slice('doozerd '.length));
-    return { claim, machine: id !== null && isLinkedFrom?.(id, address) ? 'linked' : 'remote' };
+    return {
+      statedRole,
+      machine: id !== null && isLinkedFrom?.(id, address) ? 'linked' : 'remote',
+    };
   }
 
   #describeCredentials(

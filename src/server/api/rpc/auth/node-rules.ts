@@ -35,7 +35,7 @@ type CommonFacts = {
 /** A client that has presented no secret or password. */
 export type ClientFacts = CommonFacts & {
   /** What the client's name says. It proves nothing, and only selects among the least rights. */
-  readonly claim: 'member' | 'replica' | 'none';
+  readonly statedRole: 'member' | 'replica' | 'none';
   /**
    * Always `trusted`, unless the node serves only the members' machines. On another machine, a client
    * is `linked` if the member that it names has opened a peer link from there, as after a move.
@@ -83,8 +83,8 @@ const clientRows: readonly Row<ClientFacts, ClientRole>[] = [
   [{ protection: 'secret', machine: 'trusted' }, 'anonymous'],
   [{ protection: 'secret' }, 'deniedRemote'],
 
-  [{ claim: 'none', certificate: noCertificate, machine: 'trusted' }, 'anonymous'],
-  [{ claim: 'none', certificate: noCertificate }, 'deniedRemote'],
+  [{ statedRole: 'none', certificate: noCertificate, machine: 'trusted' }, 'anonymous'],
+  [{ statedRole: 'none', certificate: noCertificate }, 'deniedRemote'],
 
   [{ protection: 'none', machine: ['trusted', 'linked'] }, 'anonymous'],
   [{ protection: 'none', proof: 'valid' }, 'anonymous'],
@@ -93,8 +93,8 @@ const clientRows: readonly Row<ClientFacts, ClientRole>[] = [
   [{ protection: 'users', proof: 'valid' }, 'operator'],
   [{ protection: 'users', certificate: 'member' }, 'operator'],
 
-  [{ claim: 'member' }, 'candidate'],
-  [{ claim: 'replica' }, 'deniedReplica'],
+  [{ statedRole: 'member' }, 'candidate'],
+  [{ statedRole: 'replica' }, 'deniedReplica'],
   [{ machine: 'trusted' }, 'anonymous'],
 ];
 

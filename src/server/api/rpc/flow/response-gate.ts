@@ -28,7 +28,7 @@ export class ResponseGate {
   readonly hasCapacity: () => boolean;
   /** The slots that wait for the client to read, oldest first. */
   readonly slotsAwaitingDrain = new Set<ResponseSlot>();
-  readonly #heldResponseReleasers = new Set<() => void>();
+  readonly #waitingResponseReleasers = new Set<() => void>();
 
   constructor(client: GatedClient, hasCapacity: () => boolean) {
     this.client = client;
@@ -56,7 +56,7 @@ export class ResponseGate {
   sendWhenReady(bytes: number, send: () => void): void {
     if (bytes <= limits.guaranteedClientBytes || this.canSend(bytes)) return send();
     const release = (): void => {
-      this.#heldResponseReleasers.delete(release);
+      this.#waitingResponseReleasers.delete(release);
       slot.release();
       this.client.endRequest(estimates.request + bytes);
     };
@@ -67,7 +67,7 @@ export class ResponseGate {
     };
     const slot = new ResponseSlot(this, trySend);
     this.client.beginRequest(estimates.request + bytes);
-    this.#heldResponseReleasers.add(release);
+    this.#waitingResponseReleasers.add(release);
     trySend();
   }
 
@@ -81,7 +81,7 @@ export class ResponseGate {
 
   /** Discards the responses of `sendWhenReady`. The owners of other slots release them. */
   close(): void {
-    for (const release of this.#heldResponseReleasers) release();
+    for (const release of this.#waitingResponseReleasers) release();
   }
 }
 

@@ -24,19 +24,19 @@ async function startHolding() {
   const started = await startSite(web);
   web.hasRegistrarLink = false;
   await started.run(30);
-  expect(started.site.table.heldCount).toBe(1);
+  expect(started.site.table.retainedCount).toBe(1);
   return { ...started, web };
 }
 
 test('a hold ends at its limit, which a restart does not extend', async () => {
   const { count, run, site } = await startHolding();
-  await site.clock.stall(limits.serviceHoldMs - 60_000);
+  await site.clock.stall(limits.serviceRetentionMs - 60_000);
   await run(1);
   site.startGateway(site.saveTable());
   await run(30);
   expect(count('web')).toBe(1);
   await run(15);
-  expect([count('web'), site.table.heldCount]).toEqual([0, 0]);
+  expect([count('web'), site.table.retainedCount]).toEqual([0, 0]);
 });
 
 test('a hold does not resume when the port opens again', async () => {
@@ -71,7 +71,7 @@ test.each([
 test('a weight of 0 ends a hold', async () => {
   const { count, run, site } = await startHolding();
   await run(2, () => site.write('/service/web/a.weight', 0));
-  expect([count('web'), site.table.heldCount]).toEqual([0, 0]);
+  expect([count('web'), site.table.retainedCount]).toEqual([0, 0]);
 });
 
 test('holds the last instance with the tag of a route, with a number of lookups that does not grow with the tags', async () => {
@@ -143,15 +143,15 @@ test.each([
   }
 });
 
-test('a false claim interrupts a living instance only once', async () => {
+test('a false registration interrupts a living instance only once', async () => {
   const web = new Program('web', 'a', 1);
   const { count, run, site } = await startSite(web);
   let machine = 0;
-  const claim = () =>
+  const register = () =>
     site.write('/service/spy/a', { address: web.address, machine: `${machine++}` });
-  await run(2, claim);
+  await run(2, register);
   expect(count('web')).toBe(0);
-  await run(21, claim);
+  await run(21, register);
   expect(count('web')).toBe(1);
 });
 

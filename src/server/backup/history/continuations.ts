@@ -1,16 +1,20 @@
-// Links give the stored log one history (B3). A disk image copies a cluster's id and epoch, so a copier
+// Continuations give the stored log one history (B3). A disk image copies a cluster's id and epoch, so a copier
 // first creates a name that depends only on where the stored log ends. Only one of them succeeds.
 import { createHash } from 'node:crypto';
 import { ClusterError, type Lineage, limits } from '../../../base/index.ts';
-import { decodeLogLink, encodeLogLink, type LogLink } from '../../../protocol/index.ts';
+import {
+  type Continuation,
+  decodeContinuation,
+  encodeContinuation,
+} from '../../../protocol/index.ts';
 import { unlessArchived } from '../archived.ts';
 import { type BackupStore, readObject } from '../catalogue.ts';
 import { identifyEntry } from '../entries.ts';
-import { linkName, linksPrefix, parseLinkName } from '../names.ts';
+import { continuationName, continuationsPrefix, parseContinuationName } from '../names.ts';
 import { isCorrupt, seal } from '../seal.ts';
 
 /** Describes consecutive entries, of which there is at least one. */
-export function createLink(entries: readonly Uint8Array[]): LogLink {
+export function createContinuation(entries: readonly Uint8Array[]): Continuation {
   const hash = createHash('sha256');
   for (const entry of entries) hash.update(entry);
   const { index, term } = identifyEntry(entries.at(-1) as Uint8Array);
@@ -18,27 +22,30 @@ export function createLink(entries: readonly Uint8Array[]): LogLink {
 }
 
 /**
- * Tries to continue the stored log at `firstIndex` with `link`.
+ * Tries to continue the stored log at `firstIndex` with `continuation`.
  *
- * @param holdsClaims  false if the store overwrites, so that only a read can find another link.
- * @returns the link that was there first, or `null` if there is none that can be compared.
+ * @param holdsClaims  false if the store overwrites, so that only a read can find another continuation.
+ * @returns the continuation that was there first, or `null` if there is none that can be compared.
  */
-export async function claimLink(
+export async function claimContinuation(
   backupStore: BackupStore,
   lineage: Lineage,
   firstIndex: number,
-  link: LogLink,
+  continuation: Continuation,
   holdsClaims: boolean,
-): Promise<LogLink | null> {
+): Promise<Continuation | null> {
   const { store, key } = backupStore;
-  const name = linkName(lineage, firstIndex);
+  const name = continuationName(lineage, firstIndex);
   const read = () =>
-    unlessArchived(readObject(backupStore, name, decodeLogLink)).catch((error: unknown) => {
+    unlessArchived(readObject(backupStore, name, decodeContinuation)).catch((error: unknown) => {
       if (isCorrupt(error)) return 'damaged' as const;
       throw error;
     });
   let first = holdsClaims ? null : await read();
-  if (first === null && (await store.createIfAbsent(name, seal(name, encodeLogLink(link), key))))
+  if (
+    first === null &&
+    (await store.createIfAbsent(name, seal(name, encodeContinuation(continuation), key)))
+  )
     return null;
   first ??= await read();
   if (first === null)
@@ -47,11 +54,11 @@ export async function claimLink(
 }
 
 /**
- * Deletes the links that no copier can ask for again, because no object ends just before them.
+ * Deletes the continuations that no copier can ask for again, because no object ends just before them.
  *
  * @param ends  the last indexes of the epoch's remaining objects.
  */
-export async function pruneLinks(
+export async function pruneContinuations(
   { store }: BackupStore,
   lineage: Lineage,
   ends: ReadonlySet<number>,
@@ -59,10 +66,10 @@ export async function pruneLinks(
   let lastEnd = 0;
   for (const end of ends) lastEnd = Math.max(lastEnd, end);
   const unused: string[] = [];
-  for await (const { name } of store.list(`${linksPrefix(lineage)}/`)) {
-    const firstIndex = parseLinkName(name);
+  for await (const { name } of store.list(`${continuationsPrefix(lineage)}/`)) {
+    const firstIndex = parseContinuationName(name);
     if (firstIndex === null || ends.has(firstIndex - 1)) continue;
-    // Later links belong to uploads since the objects were listed.
+    // Later continuations belong to uploads since the objects were listed.
     if (ends.size > 0 && firstIndex > lastEnd) break;
     if (unused.push(name) === limits.storePageNames) await store.remove(unused.splice(0));
   }

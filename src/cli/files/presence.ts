@@ -11,7 +11,7 @@ const etcdQueueEntry = /^\/etcd\/.*\/[0-9a-f]{12,16}=$/;
  * Returns true for the file of a lock, an election or a service instance. It stands for a running
  * program, so a copy without the lease would block a lock for ever or name a dead instance.
  */
-export const isClaim = ({ lease = 0, path }: Pick<ListedFile, 'lease' | 'path'>): boolean =>
+export const isPresenceFile = ({ lease = 0, path }: Pick<ListedFile, 'lease' | 'path'>): boolean =>
   lease !== 0 &&
   (queueEntry.test(path) ||
     etcdQueueEntry.test(path) ||

@@ -8,7 +8,7 @@ import { isAlive, readProcess } from './processes.ts';
  * An exclusive machine-wide name. It is held until its process and all that inherit `fd` have
  * exited.
  */
-export type NameClaim = {
+export type MachineLock = {
   /** `null` if the system has no abstract sockets. */
   readonly fd: number | null;
   readonly release: () => void;
@@ -18,33 +18,32 @@ export type NameClaim = {
  * The machine-wide exclusive names that ensure that at most one supervisor and one copy of the
  * program are running.
  */
-export const supervisorClaimName = (mark: string): string => claimName('keeper', mark);
-export const programClaimName = (mark: string): string => claimName('program', mark);
+export const supervisorLockName = (mark: string): string => lockName('keeper', mark);
+export const programLockName = (mark: string): string => lockName('program', mark);
 
 /**
  * Use the maximum length, because older Node versions pad a shorter name with zeros and newer ones
  * do not.
  */
 const nameLength = 107;
-const claimName = (role: string, mark: string): string =>
-  `${role} ${mark} `.padEnd(nameLength, '-');
+const lockName = (role: string, mark: string): string => `${role} ${mark} `.padEnd(nameLength, '-');
 
-/** The claim returned on systems that lack or forbid abstract sockets. */
-const unsupportedClaim: NameClaim = { fd: null, release: () => undefined };
+/** The lock returned on systems that lack or forbid abstract sockets. */
+const unsupportedLock: MachineLock = { fd: null, release: () => undefined };
 
 /**
- * Claims `name` by binding an abstract socket, which the kernel releases on exit. Returns `null` if
+ * Acquires `name` by binding an abstract socket, which the kernel releases on exit. Returns `null` if
  * the name is taken.
  */
-export async function acquireName(name: string): Promise<NameClaim | null> {
-  if (process.platform !== 'linux') return unsupportedClaim;
+export async function acquireName(name: string): Promise<MachineLock | null> {
+  if (process.platform !== 'linux') return unsupportedLock;
   const server = createServer((socket) => socket.destroy());
   const listenError = await new Promise<unknown>((resolve) => {
     server.once('error', resolve);
     server.listen(`\0${name}`, () => resolve(null));
   });
   if (getErrorCode(listenError) === 'EADDRINUSE') return null;
-  if (listenError !== null) return unsupportedClaim;
+  if (listenError !== null) return unsupportedLock;
   server.unref();
   return { fd: getServerFd(server), release: () => void server.close() };
 }
@@ -54,7 +53,7 @@ export async function acquireName(name: string): Promise<NameClaim | null> {
  * and then checks for the file of another running process, so of two competitors at least one sees
  * the other. In that case it returns `null`, and the caller should retry later.
  */
-export function claimByFile(directory: string): NameClaim | null {
+export function lockByFile(directory: string): MachineLock | null {
   const own = `claim.${process.pid}.${readProcess(process.pid)?.start}`;
   const remove = (file: string): void => rmSync(join(directory, file), { force: true });
   try {
