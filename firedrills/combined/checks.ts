@@ -21,6 +21,8 @@ const slowUploadMs = 3000;
 const unsavedMsMax = 150_000;
 /** The time in which a resumed machine, or a revived registration, must lose its lease. */
 const staleLeaseMsMax = 10_000;
+/** The backup dates a write when its node sees it, or by an estimate. */
+const backupTimeErrorMs = 5000;
 /** After these, a standby has no reason to wait. */
 const takeoverFaults: readonly FaultName[] = [
   'power-loss',
@@ -194,17 +196,18 @@ export class Ledger {
         if (!present.has(order)) this.#orders.delete(order);
         else if (server !== entry.host) this.#savedOrders.add(order);
       }
+      const rollbackExcuse =
+        isStoreRolledBack && areRecent ? 'the store was rolled back' : undefined;
       if (saved.length > 0) {
-        const excuse = isStoreRolledBack && areRecent ? 'the store was rolled back' : undefined;
         findings.push({
           promise: 1,
           text: `the shop started on ${entry.host} without saved orders: ${summarise(saved)}`,
-          excuse,
+          excuse: rollbackExcuse,
         });
       } else if (lost.length > 0) {
         const excuse = isExcused
           ? 'a machine that is lost or cut off loses the changes since its last save'
-          : undefined;
+          : rollbackExcuse;
         findings.push({
           promise: 1,
           text: `the shop started on ${entry.host} without the latest orders: ${summarise(lost)}`,
@@ -216,14 +219,45 @@ export class Ledger {
   }
 }
 
-/** Returns true if a fault stopped this shop's machine abruptly, or cut it off from the cluster or the store. */
+/** Returns true if this shop's machine was lost, or cut off from the cluster or the store. */
 function mayMissFinalSave(episode: Episode, server: string): boolean {
   const shop = server.replace('-copy', '');
   return episode.some((fault) => {
-    if (!touches([fault], [shop])) return false;
+    if (!touches([fault], [shop]) || fault.name === 'link-slow') return false;
     if (hasTrait(fault, 'link')) return touches([fault], [...groups.servers, 'store']);
-    return !hasTrait(fault, 'gentle') || touches(episode, ['store']);
+    if (fault.name === 'gone-for-good') return touches(episode, ['store']);
+    // Without a cluster the lock expires, and the disk then delays the final save.
+    if (fault.name === 'disk-frozen') return !listHealthyServices(episode).includes('cluster');
+    return hasTrait(fault, 'abrupt');
   });
+}
+
+/**
+ * Checks the writes that the backup returns for the time `atMs`. `present` are those that the cluster
+ * still has.
+ */
+export function checkBackupAt(
+  atMs: number,
+  entries: readonly Entry[],
+  present: ReadonlySet<string>,
+  stored: ReadonlySet<string>,
+): Finding[] {
+  const writes = ofKind(entries, 'write').filter(({ id }) => present.has(id));
+  const missing = writes.filter(
+    (one) => one.atMs < atMs - backupTimeErrorMs && !stored.has(one.id),
+  );
+  // A client sends each write after the response to its previous one.
+  const early = groups.clients
+    .flatMap((client) =>
+      writes.filter((one) => one.host === client && one.atMs > atMs + backupTimeErrorMs).slice(1),
+    )
+    .filter(({ id }) => stored.has(id));
+  return Object.entries({ 'lacks earlier': missing, 'has later': early })
+    .filter(([, found]) => found.length > 0)
+    .map(([fault, found]) => ({
+      promise: 1,
+      text: `the backup at a time ${fault} writes: ${summarise(found.map((one) => `${one.id}, ${Math.round(Math.abs(one.atMs - atMs))} ms away`))}`,
+    }));
 }
 
 function checkLocks(episode: Episode, entries: readonly Entry[]): Finding[] {

@@ -4,14 +4,21 @@ import { errorMessage } from '../../src/base/index.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { pause } from '../support/wait.ts';
-import { type Finding, hasServed, Ledger, listHealthyServices, summarise } from './checks.ts';
+import {
+  checkBackupAt,
+  type Finding,
+  hasServed,
+  Ledger,
+  listHealthyServices,
+  summarise,
+} from './checks.ts';
 import type { Host } from './host.ts';
 import type { Undo } from './lan.ts';
 import { groups } from './machines.ts';
 import { type ClusterStatus, Operator } from './operator.ts';
 import { type Entry, followLines, sharedMs } from './records.ts';
 import { ResourceLog } from './resources.ts';
-import { type Episode, getKind } from './schedule.ts';
+import { type Episode, getKind, hasTrait } from './schedule.ts';
 import type { Site } from './site.ts';
 
 /** Longer than the leases, the member timeout and the frozen disk. */
@@ -21,6 +28,9 @@ const imageAgeMs = 6000;
 const servingMs = 120_000;
 const recoveryMs = 300_000;
 const statusIntervalMs = 5000;
+
+const parseWrites = (output: string): Set<string> =>
+  new Set(output.match(/(?<=^\/app\/writes\/)\S+/gm));
 
 export class Player {
   readonly operator: Operator;
@@ -57,6 +67,7 @@ export class Player {
     );
     const undos = await this.#begin(episode);
     if (episode.length > 0) await this.#endure(episode);
+    const faultsEndMs = sharedMs();
     for (const undo of undos.reverse()) await undo();
     if (episode.length > 0) this.#reporter.log('  the faults have ended');
     const obstacle = await this.#operateUntil(recoveryMs, this.#watchRecovery());
@@ -66,7 +77,7 @@ export class Player {
         promise: 6,
         text: `no recovery within ${recoveryMs / 1000} s: ${obstacle}`,
       });
-    else await this.#checkData(episode);
+    else await this.#checkData(episode, faultsEndMs);
     this.#findings.push(...this.#ledger.check(episode, this.#entries), ...this.#findSecrets());
     this.#entries = [];
     await this.resources.sample(
@@ -218,12 +229,10 @@ export class Player {
   }
 
   /** Compares the acknowledged writes with the cluster, and the cluster with its backup. */
-  async #checkData(episode: Episode): Promise<void> {
+  async #checkData(episode: Episode, faultsEndMs: number): Promise<void> {
     const site = this.#site;
     const list = async (command: string) =>
-      new Set(
-        (await site.insist(command, { isLogged: false })).match(/(?<=^\/app\/writes\/)\S+/gm),
-      );
+      parseWrites(await site.insist(command, { isLogged: false }));
     const recent = this.#listSince(0);
     const expected = this.#ledger.addWrites(recent);
     const present = await list('doozer find /app/writes');
@@ -248,7 +257,33 @@ export class Player {
         text: `the status is healthy, but the backup lacks the latest write: ${errorMessage(error)}`,
       });
       this.isUsable = false;
+      return;
     }
+    // After these, an earlier time may belong to another history or to a gap.
+    const hasNewHistory =
+      site.wasEmptied ||
+      episode.some((fault) => hasTrait(fault, 'rewinds') || fault.name === 'store-rolled-back');
+    const writes = recent.filter(({ isStaging, kind }) => kind === 'write' && !isStaging);
+    const duringFaults = writes.find(({ atMs }) => atMs > faultsEndMs - faultMs / 2);
+    for (const write of [writes.at(-1), hasNewHistory ? undefined : duringFaults])
+      if (write !== undefined) await this.#readBackupAt(write.atMs, recent, present);
+  }
+
+  async #readBackupAt(
+    atMs: number,
+    entries: readonly Entry[],
+    present: ReadonlySet<string>,
+  ): Promise<void> {
+    const time = new Date(Date.now() - (sharedMs() - atMs)).toISOString();
+    const get = `doozer backup get --at ${time} ${this.#site.store} '/app/writes/*'`;
+    this.#findings.push(
+      ...(await this.#site.insist(get, { isLogged: false }).then(
+        (output) => checkBackupAt(atMs, entries, present, parseWrites(output)),
+        (error: unknown): Finding[] => [
+          { promise: 1, text: `the backup cannot be read at a time: ${errorMessage(error)}` },
+        ],
+      )),
+    );
   }
 
   #findSecrets(): Finding[] {

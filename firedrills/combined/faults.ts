@@ -14,8 +14,8 @@ export type Trait =
   | 'cluster-wide'
   /** Its machine loses data. An episode does that to one server at most. */
   | 'erases'
-  /** Its programs stop cleanly, if at all. */
-  | 'gentle'
+  /** Its machine stops or leaves the network without warning. */
+  | 'abrupt'
   /** The cluster forgets the writes since the start of the episode. */
   | 'rewinds'
   /** Servers start with old counters. */
@@ -164,11 +164,11 @@ const disturbLink = (how: 'drop' | 'delay', isBothWays: boolean): FaultKind => (
 const fillDisk = async ({ atEnd, host }: Stage): Promise<void> => atEnd(await host.fillDisk());
 
 export const faultKinds = {
-  'power-loss': { targets: machines, traits: [], begin: losePower },
-  'power-loss-of-all': { targets: ['all'], traits: ['cluster-wide'], begin: losePower },
+  'power-loss': { targets: machines, traits: ['abrupt'], begin: losePower },
+  'power-loss-of-all': { targets: ['all'], traits: ['abrupt', 'cluster-wide'], begin: losePower },
   pause: {
     targets: machines,
-    traits: [],
+    traits: ['abrupt'],
     begin: async ({ atEnd, host, site }) => {
       const others = [...site.hosts.values()];
       atEnd(await site.lan.drop(others, [host]));
@@ -183,7 +183,7 @@ export const faultKinds = {
   },
   'gone-for-good': {
     targets: machines,
-    traits: ['erases', 'gentle'],
+    traits: ['erases'],
     begin: async ({ atEnd, host, site }) => {
       await host.shutDown();
       host.isLost = true;
@@ -191,11 +191,15 @@ export const faultKinds = {
       if (!servers.includes(host.name)) atEnd(() => site.replace(host));
     },
   },
-  'late-network': { targets: machines, traits: [], begin: bootBeforeNetwork },
-  'late-network-of-all': { targets: ['all'], traits: ['cluster-wide'], begin: bootBeforeNetwork },
+  'late-network': { targets: machines, traits: ['abrupt'], begin: bootBeforeNetwork },
+  'late-network-of-all': {
+    targets: ['all'],
+    traits: ['abrupt', 'cluster-wide'],
+    begin: bootBeforeNetwork,
+  },
   'new-address': {
     targets: machines,
-    traits: [],
+    traits: ['abrupt'],
     begin: ({ host, site }) => {
       host.address = site.leaseAddress();
       return host.connect();
@@ -203,7 +207,7 @@ export const faultKinds = {
   },
   'swapped-addresses': {
     targets: ['web1:shop1', 'web2:shop2', 'server1:server2', 'server3:replica', 'server2:web1'],
-    traits: [],
+    traits: ['abrupt'],
     begin: async ({ hosts, site }) => {
       const addresses = hosts.map(({ address }) => address);
       await onEach(hosts, ({ port }) => site.lan.unplug(port));
@@ -213,7 +217,7 @@ export const faultKinds = {
   },
   'address-taken': {
     targets: [...webs, ...shops, 'server1'],
-    traits: [],
+    traits: ['abrupt'],
     begin: async (stage) => {
       const { atEnd, host, site } = stage;
       const newcomer = await site.add('payroll');
@@ -226,7 +230,7 @@ export const faultKinds = {
   },
   'less-memory': {
     targets: machines,
-    traits: [],
+    traits: ['abrupt'],
     begin: async (stage) => {
       await cutPower(stage);
       await misconfigure(stage, ({ env }) =>
@@ -250,7 +254,7 @@ export const faultKinds = {
   },
   'image-replaces': {
     targets: machines,
-    traits: ['erases'],
+    traits: ['abrupt', 'erases'],
     needsImage: true,
     begin: returnToImage,
   },
@@ -268,7 +272,7 @@ export const faultKinds = {
   },
   'images-replace': {
     targets: ['all'],
-    traits: ['cluster-wide', 'old-counters', 'rewinds'],
+    traits: ['abrupt', 'cluster-wide', 'old-counters', 'rewinds'],
     needsImage: true,
     begin: returnToImage,
   },
@@ -374,7 +378,7 @@ export const faultKinds = {
   },
   'half-upgraded': {
     targets: [...nodes, 'gateway', ...webs, ...shops],
-    traits: ['gentle'],
+    traits: [],
     begin: (stage) =>
       misconfigure(stage, ({ env }) =>
         Object.assign(env, { PATH: stage.site.installCommands('other') }),
@@ -392,7 +396,7 @@ export const faultKinds = {
 
   'other-options': {
     targets: [...shops, ...shops, ...servers],
-    traits: ['gentle'],
+    traits: [],
     begin: async (stage) => {
       const edit = (command: string) =>
         command
@@ -404,7 +408,7 @@ export const faultKinds = {
   },
   'port-taken': {
     targets: ['webs'],
-    traits: ['gentle'],
+    traits: [],
     begin: async (stage) => {
       await onEach(stage.hosts, (host) => host.stop());
       const payroll = `env DOOZER_URI="$PAYROLL_URI" ${runService('payroll')}`;
@@ -421,14 +425,14 @@ export const faultKinds = {
   },
   'old-configuration': {
     targets: servers,
-    traits: ['gentle'],
+    traits: [],
     prepare: async (site) => site.oldConfig ?? (await site.moveStore()),
     begin: (stage) =>
       misconfigure(stage, (host) => host.write('prod.yaml', stage.site.oldConfig ?? '')),
   },
   'misspelt-path': {
     targets: [...shops, ...servers],
-    traits: ['gentle', 'erases'],
+    traits: ['erases'],
     begin: async (stage) => {
       const edit = (command: string) =>
         command
@@ -440,7 +444,7 @@ export const faultKinds = {
   },
   'misspelt-setting': {
     targets: nodes,
-    traits: ['gentle'],
+    traits: [],
     begin: (stage) =>
       misconfigure(stage, (host) =>
         host.write('prod.yaml', stage.site.config.replace('min-voters:', 'min-votes:')),
@@ -448,7 +452,7 @@ export const faultKinds = {
   },
   'pasted-secret': {
     targets: nodes,
-    traits: ['gentle'],
+    traits: [],
     begin: (stage) =>
       misconfigure(stage, (host) =>
         host.write('prod.yaml', stage.site.config.replace(/^secret:/m, 'secret-file:')),

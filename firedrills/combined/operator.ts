@@ -167,6 +167,38 @@ const remedies: readonly Remedy[] = [
     },
   ],
   [
+    /every server with that data is permanently lost, stop all nodes, [^`]*`([^`]+)`/g,
+    async (site, [, command = '']) => {
+      const servers = site.select('servers');
+      if (!site.wasEmptied || !servers.some(({ isLost }) => isLost)) return false;
+      return rebuildFrom(
+        site,
+        servers.find(({ isLost }) => !isLost),
+        async (host) => {
+          await site.emptyNodes([host]);
+          const { status, stderr } = await host.try(fillIn(command));
+          if (status === 0) return;
+          if (!stderr.includes('--force')) throw new Error(stderr);
+          await host.run(`${fillIn(command)} --force`);
+        },
+      );
+    },
+  ],
+  [
+    /^if the cluster has moved, restart this node with the new address of a voter: `([^`]+)`/g,
+    async (site, [, option = ''], { at, cause }) => {
+      const host = site.findByAddress(at ?? '');
+      const others = site.select('servers').filter((one) => one !== host && !one.isLost);
+      const moved = others.find((one) => isUp(one) && !cause.includes(`${one.address}:8046`));
+      if (moved === undefined || !isNode(host) || !isUp(host)) return false;
+      if (!listAddresses(cause).every((address) => isGone(site, address))) return false;
+      for (const [unit, command] of host.units)
+        host.units.set(unit, `${command} ${option.replace('HOST:PORT', `${moved.address}:8046`)}`);
+      await host.restart();
+      return true;
+    },
+  ],
+  [
     /^start (\w+) on the machine that ran it last; only if that is lost, [^`]*`([^`]+)`/g,
     async (site, [, , command]) => site.hasLostShop && run(site, command),
   ],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Ledger, listHealthyServices } from '../../firedrills/combined/checks.ts';
+import { checkBackupAt, Ledger, listHealthyServices } from '../../firedrills/combined/checks.ts';
 import {
   dealSchedule,
   faultNames,
@@ -71,6 +71,12 @@ describe('the checks', () => {
     ['at-quota:servers+misspelt-path:shop1', [order, opened('first')], ['1']],
     ['link-drops:gateway:shops', [order, opened('first')], ['1']],
     ['link-drops:shop1:servers', [order, opened('first')], ['1 excused']],
+    ['disk-frozen:shop1', [order, opened('first')], ['1']],
+    ['clock-ahead:shop1', [order, opened('first')], ['1']],
+    ['link-slow:shop1:servers', [order, opened('first')], ['1']],
+    ['half-upgraded:shop1+store-away:store', [order, opened('first')], ['1']],
+    ['gone-for-good:shop1+store-away:store', [order, opened('first')], ['1 excused']],
+    ['restored:servers+disk-frozen:shop1', [order, opened('first')], ['1 excused']],
     ['power-loss:shop1', [opened()], ['1']],
     ['port-taken:webs', [{ ...stray, wasListed: true }], ['3']],
     ['images-replace:all+port-taken:webs', [{ ...stray, wasListed: true }], ['3 excused']],
@@ -94,6 +100,22 @@ describe('the checks', () => {
     const later = [{ ...opened('first'), atMs: 200_000 }, lock(5, 200_000)];
     const findings = ledger.check(parseEpisode('power-loss:shop1'), later);
     expect(findings.map(({ excuse, promise }) => excuse ?? promise)).toEqual([1, 2]);
+  });
+
+  it.each([
+    ['ab', []],
+    ['abcd', []],
+    ['b', ['lacks earlier']],
+    ['abcde', ['has later']],
+  ])('judge a backup that has the writes %s at a time', (stored, expected) => {
+    const writes = [...'abcde'].map((id, i) => ({
+      kind: 'write',
+      host: 'client1',
+      id,
+      atMs: [0, 9000, 11_000, 20_000, 21_000][i],
+    }));
+    const findings = checkBackupAt(10_000, writes, new Set('abcde'), new Set(stored));
+    expect(findings.map(({ text }) => /lacks earlier|has later/.exec(text)[0])).toEqual(expected);
   });
 
   it('let a rollback lose only the writes of its episode', () => {
