@@ -65,6 +65,7 @@ export const wantsLock = ({ areVariablesKnown, order, refusal }: RunState): bool
 export const holderProblems = {
   choice: 'it needs a choice',
   noData: 'it is waiting for its data',
+  loadFails: 'it is waiting for its data, and cannot load it yet',
 } as const;
 
 /**
@@ -75,7 +76,8 @@ export function toHolderProblem(state: RunState, hasQuestion: boolean): string |
   const { areVariablesKnown, config, instance, phase, saves } = state;
   if (hasQuestion && (phase.kind === 'loading' || phase.kind === 'standby'))
     return holderProblems.choice;
-  if (phase.kind === 'loading' && config.data !== 'none') return holderProblems.noData;
+  if (phase.kind === 'loading' && config.data !== 'none')
+    return phase.failureCount > 0 ? holderProblems.loadFails : holderProblems.noData;
   if (phase.kind !== 'running' && phase.kind !== 'recovering') {
     return areVariablesKnown ? 'it is not running' : 'it is waiting for its variables';
   }

@@ -1,4 +1,4 @@
-// Finds the programs of `doozer run --one` that wait for the operator, for `doozer status`.
+// Finds the programs of `doozer run --one` that wait for the operator or for their store, for `doozer status`.
 import { findClusterProblem, holderProblems, parseLastRun } from '../../agent/run-state/index.ts';
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
@@ -10,15 +10,17 @@ import { toProblem } from './invalid-files.ts';
 
 const timeoutMs = 2000;
 const checkedMax = 100;
+const loadFailure = 'run-cannot-load';
+const reportedProblems: readonly string[] = [holderProblems.choice, holderProblems.loadFails];
 
-/** Adds the open choices of the runs that the caller may read. */
+/** Adds the open choices and the failing loads of the runs that the caller may read. */
 export async function addWaitingRuns(
   { connect }: CommandContext,
   status: ClusterStatus,
 ): Promise<ClusterStatus> {
-  let problems: readonly StatusProblem[];
+  let found: readonly StatusProblem[];
   try {
-    problems = await listOpenChoices(await connect());
+    found = await listWaitingRuns(await connect());
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     if (error.code === 'ERR_ACCESS_DENIED') return status;
@@ -26,7 +28,10 @@ export async function addWaitingRuns(
     const unchecked = toProblem('files-unchecked', cause, 'retry: `doozer status`');
     return { ...status, problems: [...status.problems, unchecked] };
   }
-  if (problems.length === 0) return status;
+  const problems = found.filter(({ name }) => name !== loadFailure);
+  // A store may return by itself, so its absence does not change the verdict.
+  const warnings = [...status.warnings, ...found.filter(({ name }) => name === loadFailure)];
+  if (problems.length === 0) return { ...status, warnings };
   const count = problems.length;
   return {
     ...status,
@@ -36,10 +41,11 @@ export async function addWaitingRuns(
       `${count} supervised ${count === 1 ? 'program needs' : 'programs need'} a choice`,
     ],
     problems: [...status.problems, ...problems],
+    warnings,
   };
 }
 
-async function listOpenChoices(client: Client): Promise<readonly StatusProblem[]> {
+async function listWaitingRuns(client: Client): Promise<readonly StatusProblem[]> {
   const names = new Set<string>();
   const collect = async (file: string, isSuspect: (text: string) => boolean): Promise<void> => {
     for await (const { body, path } of client.walk(`/run/*/${file}`, { timeoutMs })) {
@@ -49,21 +55,27 @@ async function listOpenChoices(client: Client): Promise<readonly StatusProblem[]
     }
   };
   await Promise.all([
-    collect('status', (text) => text.trimEnd() === holderProblems.choice),
+    collect('status', (text) => reportedProblems.includes(text.trimEnd())),
     // `status` is missing for a moment whenever the lock passes between standbys.
     collect('last', (text) => parseLastRun(text)?.end === 'unsaved'),
   ]);
-  const found = await Promise.all(
-    [...names].sort().map((name) => describeOpenChoice(client, name)),
-  );
+  const found = await Promise.all([...names].sort().map((name) => describeWait(client, name)));
   return found.flat();
 }
 
-async function describeOpenChoice(client: Client, name: string): Promise<readonly StatusProblem[]> {
+async function describeWait(client: Client, name: string): Promise<readonly StatusProblem[]> {
   const run = await readClusterRunState(client, name);
-  if (run.problem !== holderProblems.choice) return [];
+  if (!reportedProblems.includes(run.problem ?? '')) return [];
   const { choice } = run;
   const cause = `${name} is not running: ${choice?.problem ?? findClusterProblem(run)}`;
+  if (run.problem === holderProblems.loadFails)
+    return [
+      toProblem(
+        loadFailure,
+        cause,
+        `see the reason, such as an absent store, on that machine: \`doozer run ${name}\``,
+      ),
+    ];
   const next = choice
     ? `start ${name} on the machine that ran it last; only if that is lost, ${choice.effect}: \`${choice.command}\``
     : `list the choices on that machine: \`doozer run ${name}\``;

@@ -98,7 +98,7 @@ export async function findAwaitedRun(
   name: string,
   problem: string | null | undefined,
 ) {
-  if (problem !== holderProblems.choice && problem !== holderProblems.noData) return null;
+  if (!Object.values<unknown>(holderProblems).includes(problem)) return null;
   const { readUnsavedRun } = await import('../../agent/registration/index.ts');
   return readUnsavedRun(client, name).catch((error: unknown) => {
     if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;

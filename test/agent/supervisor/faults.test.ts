@@ -71,6 +71,22 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     expect(b.log).not.toContain('NOT FINAL');
   });
 
+  it('appears in the status of the cluster while it waits for an absent store', async (context) => {
+    const site = await createSite(context, ...keep);
+    const a = await site.machine('a').start().serving();
+    await a.stop();
+    site.removeStore();
+    const b = site.machine('b').start();
+    const readStatus = async () => (await b.doozer('--json', 'status')).json;
+    await b.until(async () => (await readStatus()).warnings.length > 0);
+    expect(await readStatus()).toMatchObject({
+      warnings: [{ name: 'run-cannot-load', next: expect.stringContaining('`doozer run shop`') }],
+    });
+    site.restoreStore();
+    await b.running();
+    await b.until(async () => (await readStatus()).warnings.length === 0);
+  });
+
   it('waits for the machine whose final save has failed', async (context) => {
     const { site, a, b } = await createPair(context, commands);
     site.removeStore();
