@@ -77,7 +77,7 @@ test('--address keeps the TLS settings and secret of DOOZER_URI only for an addr
   expect(await (await fetch(`http://${address}/`)).text()).toContain('accepts only TLS');
 });
 
-test('status shows the contents of data directories to scripts, and on a terminal on request', async () => {
+test('status keeps its titles and tables for scripts, and simplifies them on a terminal', async () => {
   const { address } = await nodes.start('0');
   const print = async (isOutputTty, ...flags) => {
     const terminal = Object.assign(new FakeTerminal('', { DOOZER_URI: address }), { isOutputTty });
@@ -87,6 +87,8 @@ test('status shows the contents of data directories to scripts, and on a termina
   await until(async () => (await print(false)).includes('DISK OF'), 'the directory to be measured');
   expect(await print(true, '--all')).toContain('DISK OF');
   expect(await print(true)).not.toContain('DISK OF');
+  expect(await print(false)).toContain('\nmay be lost  none now');
+  expect(await print(true)).toContain('\ncan fail     none now');
 });
 
 describe('a node with other settings', () => {

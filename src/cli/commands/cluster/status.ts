@@ -73,11 +73,9 @@ With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommit
     const found = canRead
       ? await addWaitingRuns(context, addFileProblems(nodes, await checkFiles(context)))
       : nodes;
-    const showsDirectories =
-      context.terminal.isOutputTty !== true ||
-      context.flags.all ||
-      found.members.some(hasDiskConcern);
-    await context.print(formatStatus(found, showsDirectories), found);
+    const isTerminal = context.terminal.isOutputTty === true;
+    const showsDirectories = !isTerminal || context.flags.all || found.members.some(hasDiskConcern);
+    await context.print(formatStatus(found, { isTerminal, showsDirectories }), found);
     return exitStatuses[found.verdict];
   },
 });
@@ -98,12 +96,19 @@ const hasDiskConcern = ({ alarms, directoryUsage }: MemberStatus): boolean =>
   (directoryUsage?.leftoverBytes ?? 0) > 0 ||
   alarms.some(({ name }) => /^disk-(?:quota-)?(?:low|full)$/.test(name));
 
-function formatStatus(status: ClusterStatus, showsDirectories: boolean): string {
+function formatStatus(
+  status: ClusterStatus,
+  {
+    isTerminal,
+    showsDirectories,
+  }: { readonly isTerminal: boolean; readonly showsDirectories: boolean },
+): string {
   const verdict =
     status.why.length === 0 ? status.verdict : `${status.verdict}: ${status.why.join('; ')}`;
   const rows: [string, string][] = [
     ['writes', formatWrites(status)],
-    ['may be lost', formatFailureTolerance(status)],
+    // Scripts search for the earlier title, which a person may take for a loss of data.
+    [isTerminal ? 'can fail' : 'may be lost', formatFailureTolerance(status, isTerminal)],
     ...formatMirror(status),
     ...formatOptionalSecurity(status.optionalSecurity),
     ...status.oldSecrets.map((one): [string, string] => ['old secret', formatOldSecret(one)]),
@@ -227,13 +232,13 @@ function formatWrites(status: ClusterStatus): string {
   return `are committed, the last one ${since} ago`;
 }
 
-function formatFailureTolerance(status: ClusterStatus): string {
+function formatFailureTolerance(status: ClusterStatus, isTerminal: boolean): string {
   const { writes, failureTolerance: count, members } = status;
   const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
   if (status.isLeaderHidden) return unknownWithoutLeader;
   if (!writes && !isOnlyFull(status)) return 'none: the cluster is already unavailable';
   if (count === 0) return 'none now: writes stop if another voter fails';
-  return `${count} of ${voters} voters`;
+  return `${count} of ${voters} voters${isTerminal ? ', and writes would continue' : ''}`;
 }
 
 function formatLeader(status: ClusterStatus): string {
