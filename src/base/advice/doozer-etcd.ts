@@ -15,6 +15,7 @@ const flagByOption: Readonly<Record<string, string>> = {
 const addMember =
   'run `etcdctl member add NAME --peer-urls URL` and start that member with the printed variables and an empty data directory';
 const replaceMember = `find its id: \`etcdctl member list\`; remove it: \`etcdctl member remove ID\`; then ${addMember}`;
+const removeMember = '`etcdctl member remove ID` with its id from `etcdctl member list`';
 const restoreSnapshot = 'restore a snapshot into a new directory with "etcdutl snapshot restore"';
 
 export const doozerEtcdAdvice: Advice = {
@@ -38,12 +39,14 @@ export const doozerEtcdAdvice: Advice = {
   fillSlot: () => `start the missing member, or ${addMember}`,
   addVoter: () => addMember,
   promote: (address) => `for the learner at ${address}: \`etcdctl member promote ID\``,
-  removeMember: () => '`etcdctl member remove ID` with its id from `etcdctl member list`',
+  removeMember: () => removeMember,
+  removeLostSpare: () => `run ${removeMember}`,
   startInitialMembers:
     'start the other members of --initial-cluster; if they are gone for good, restart this node without that flag',
 
   recoverQuorum:
     'stop all members and start the most current one with --force-new-cluster (docs/etcd/doozer-etcd.md, "Loss of the quorum")',
+  restoreBackup: restoreSnapshot,
   newEpoch: '--force-new-cluster',
   recoverSoleVoter: `${restoreSnapshot}, or discard the missing entries permanently with --force-new-cluster`,
   recoverLastCopy: (_, isPartlyReadable) =>

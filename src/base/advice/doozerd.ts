@@ -37,11 +37,15 @@ export const doozerdAdvice: Advice = {
   addVoter: (cluster) => `${startNewNode(cluster)}, and then \`doozer promote HOST:8046\``,
   promote: (address) => `\`doozer promote ${address}\``,
   removeMember,
+  removeLostSpare: (nodeId) =>
+    `wait until the leader removes it after --member-timeout; only if that is 0, run ${removeMember(nodeId)}`,
   startInitialMembers:
     'start the other seeds; if they are gone for good, restart this node without --seed',
 
   recoverQuorum:
     'stop all nodes, and have the most current one show a plan: `doozerd new-epoch --config FILE DIR`; see docs/operations/recovery.md, "Loss of the quorum"',
+  restoreBackup:
+    'stop all nodes, move their data directories aside, and restore the backup on one: `doozerd restore --config FILE DIR --replace`; then start them all; see docs/operations/recovery.md, "Total loss"',
   newEpoch: '`doozerd new-epoch`',
   recoverSoleVoter:
     'restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)',

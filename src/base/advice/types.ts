@@ -39,9 +39,13 @@ export type Advice = {
   readonly addVoter: (cluster: ClusterToJoin) => string;
   readonly promote: (address: string) => string;
   readonly removeMember: (nodeId: string) => string;
+  /** Continues "if it is permanently lost," for a member that does not vote. */
+  readonly removeLostSpare: (nodeId: string) => string;
   readonly startInitialMembers: string;
 
   readonly recoverQuorum: string;
+  /** Recovers a cluster of which only empty nodes are left. */
+  readonly restoreBackup: string;
   /** The means by which a node continues alone with the data that it has. */
   readonly newEpoch: string;
   readonly recoverSoleVoter: string;

@@ -173,7 +173,9 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   const { writes, failureTolerance } = evaluation;
   const alarms = evaluation.alarms.map((alarm) => ({
     ...alarm,
-    next: addReplicaAdvice(adviceForAlarm(alarm, members, view, strangers), advice, healths),
+    next:
+      (alarm.name === 'slot-empty' ? adviseOnJoiningNodes(view, healths) : null) ??
+      addReplicaAdvice(adviceForAlarm(alarm, members, view, strangers), advice, healths),
   }));
   const replicas = listReplicas(responsesByAddress, commitIndex);
   const missingReplicas = listMissingReplicas(survey, replicas);
@@ -344,10 +346,28 @@ function adviceIfReplaced(
 }
 
 /** A member that this machine cannot reach may be working, so only the leader's report justifies a removal. */
-const adviseKick = (one: MemberStatus, view: ClusterView): string | null =>
-  view.leaderAddress !== null && isUnresponsive(one, view)
-    ? `if it is permanently lost, run ${getAdvice(view.program).removeMember(one.node)}`
-    : null;
+function adviseKick(one: MemberStatus, view: ClusterView): string | null {
+  if (view.leaderAddress === null || !isUnresponsive(one, view)) return null;
+  const { removeLostSpare, removeMember } = getAdvice(view.program);
+  // Nothing is gained by removing a spare early, and its id may be gone before the operator acts.
+  const isSpare = one.part === 'spare' || one.part === 'parked';
+  return `if it is permanently lost, ${isSpare ? removeLostSpare(one.node) : `run ${removeMember(one.node)}`}`;
+}
+
+/** Returns advice if running nodes are about to fill every empty slot. The leader does not know of them yet. */
+function adviseOnJoiningNodes(view: ClusterView, healths: readonly Health[]): string | null {
+  const joining = new Set(
+    healths
+      .filter(
+        ({ life, members, replica }) => life === 'joining' && members.length === 0 && !replica,
+      )
+      .filter(({ nodeId }) => !view.members.some(({ id }) => id === nodeId))
+      .map(({ address }) => address),
+  );
+  const spares = view.members.filter((one) => one.part === 'spare' && isResponsive(one, view));
+  if (joining.size === 0 || joining.size + spares.length < view.emptySlots.length) return null;
+  return `wait for ${[...joining].join(', ')} to join; if this persists, check the log there: ${getAdvice(view.program).showLog}`;
+}
 
 /** Extends the advice on a lost quorum, if a replica has more than every member that responds. */
 function addReplicaAdvice(next: string, advice: Advice, healths: readonly Health[]): string {
@@ -403,7 +423,7 @@ function adviceForMember(one: MemberStatus, view: ClusterView): string {
   }
   const restart = formatRestartAdvice(getAdvice(view.program), address);
   const kick = part === 'leader' || part === 'voter' ? null : adviseKick(one, view);
-  return kick === null ? restart : `${kick}; otherwise, ${restart}`;
+  return kick === null ? restart : `${kick}; if it is not lost, ${restart}`;
 }
 
 /**

@@ -125,7 +125,10 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
       ...checkUnresponsiveVoters(view, voters),
       ...checkLaggingVoters(view, voters),
       ...checkLinks(healthy, pairs),
-      ...emptySlots(view, voters.length),
+      // The seeds will fill the slots, and that obstacle says what to do if they are gone.
+      ...(obstacles.some(({ name }) => name === 'awaiting-seeds')
+        ? []
+        : emptySlots(view, voters.length)),
       ...checkVoterCount(view, voters.length),
     ],
   };
@@ -206,10 +209,13 @@ function createBlockedAlarm(
 ): ClusterAlarm {
   const advice = getAdvice(view.program);
   if (voters.length === 0) {
+    const ifLost = view.backup
+      ? `; if the cluster had data, and every server with that data is permanently lost, ${advice.restoreBackup}`
+      : '';
     return {
       name: 'no-leader',
       cause: 'these nodes have not joined a cluster yet',
-      next: `check each node's log to see what it is waiting for: ${advice.showLog}`,
+      next: `check each node's log to see what it is waiting for: ${advice.showLog}${ifLost}`,
       forMs: null,
     };
   }

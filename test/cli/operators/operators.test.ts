@@ -269,7 +269,8 @@ test('status advises a removal only if the leader reports the member as unrespon
     const survey = createSurvey(isLeaderReached ? leader : 'no answer', ...others, 'no answer');
     return JSON.stringify(summariseCluster(survey).problems);
   };
-  expect(advise(9000)).toContain(`doozer kick ${idD}`);
+  // The leader removes a spare by itself, after which the command would fail.
+  expect(advise(9000)).toContain(`--member-timeout; only if that is 0, run \`doozer kick ${idD}`);
   expect(advise(2000)).not.toContain('kick');
   expect(advise(9000, { timeoutScale: 100 })).not.toContain('kick');
   // A follower never hears from a spare.
@@ -280,6 +281,17 @@ test('status advises a removal only if the leader reports the member as unrespon
   expect(summariseCluster(createSurvey(...responses)).problems).toMatchObject([
     { next: expect.stringContaining('is unreachable from here') },
   ]);
+});
+
+test('status advises a new machine only for a slot that no running node is about to fill', () => {
+  const members = three.slice(0, 2);
+  const joining = health(2, { life: 'joining', leader: null, members: [] });
+  const advise = (emptySlots: string[]) =>
+    summariseCluster(
+      createSurvey(health(0, { members, emptySlots }), health(1, { members }), joining),
+    ).problems.map(({ next }) => next);
+  expect(advise(['2'])).toEqual([expect.stringMatching(/^wait for n2:1 to join/)]);
+  expect(advise(['2', '3'])).toEqual([expect.stringMatching(/^on a new machine/)]);
 });
 
 test('status is healthy between heartbeats that are 10 s apart', () => {

@@ -152,3 +152,17 @@ test('a voter that is not yet recorded in its slot counts towards that slot', ()
     { cause: expect.stringContaining('3 of 3 voters'), next: expect.stringMatching(/^wait/) },
   ]);
 });
+
+test('a cluster that awaits its seeds does not advise a new machine', () => {
+  const alarms = [{ name: 'awaiting-seeds', cause: '', next: '' }];
+  expect(evaluate([member(1)], { emptySlots: ['1', '2'], alarms })).toEqual([false, 0, '']);
+});
+
+test('empty nodes with a backup give the command that restores it, without --force', () => {
+  const view = { leaderAddress: null, members: [], emptySlots: [], alarms: [] };
+  const advise = (backup) => evaluateCluster({ ...view, backup }).alarms[0].next;
+  expect(advise({ store: 's3://b/p' })).toMatch(
+    /^check each node's log.*permanently lost, .*`doozerd restore --config FILE DIR --replace`/,
+  );
+  expect(advise(null)).not.toContain('restore');
+});
