@@ -33,10 +33,10 @@ it('undoes the changes of other files, and never passes over a dropped version',
   await rewrite(2);
   await named.admin.beginChange();
   await named.set('/busy', 'half');
-  await named.set('/other', 'half');
+  const middle = await named.set('/other', 'half');
   const partial = named.admin.getChangeId();
-  const middle = await client.revision();
-  await rewrite(30);
+  const next = await client.set('/busy', sampleValue(0, 10_000));
+  await rewrite(29);
 
   const list = await run('undo /');
   expect(list).toContain('omits versions of these busy files: /busy');
@@ -46,7 +46,7 @@ it('undoes the changes of other files, and never passes over a dropped version',
   );
   expect(await run(`undo --dry-run /other --change ${partial}`)).toContain('the busy file /busy');
   expect(await run(`undo --dry-run / --change ${middle}-${middle}`)).toContain('0 skipped');
-  expect(await run(`undo --dry-run / --change ${middle}-${middle + 2}`)).toContain('skip /busy');
+  expect(await run(`undo --dry-run / --change ${middle}-${next}`)).toContain('skip /busy');
   expect(await run(`undo --yes /busy --to ${middle}`)).toContain('nothing was undone');
   expect(await run(`undo --dry-run --json / --to ${middle}`)).toContain('"reason":"busyFile"');
   expect(await run('undo --yes --last')).toMatch(/Error: your later change .* was dropped/);
