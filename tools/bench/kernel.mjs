@@ -31,6 +31,10 @@ export function readCpuMs(pids) {
   return sum(threads.map(({ main, others }) => main + others)) * 1000;
 }
 
+/** Returns how often the main thread of a process has slept so far. */
+export const readWakeUps = (pid) =>
+  Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]);
+
 /**
  * Returns a function that reports the average number of cores each process has used since this
  * call. Descendants count unless `isAlone` is set.

@@ -21,7 +21,7 @@ export async function runCases({ cases, contenders, options, scratch, tools }, l
       const rounds = benchCase.rounds?.(options, contender) ?? options.rounds;
       return new CaseRun(benchCase, { options, scratch, tools, contender }, rounds, log);
     });
-    await (options.together ? runTogether(runs) : runCase(runs));
+    await (options.together || benchCase.isTogether ? runTogether(runs) : runCase(runs));
     const byName = (what) => Object.fromEntries(runs.map((run) => [run.name, run[what]]));
     const { name, about, metrics } = benchCase;
     results.push({ name, about, metrics, samples: byName('samples'), faults: byName('faults') });

@@ -48,7 +48,7 @@ export const backupCases = [
   },
 ];
 
-async function startWithBackup(stage, mode) {
+export async function startWithBackup(stage, mode) {
   const [port] = await freePorts(1);
   const store = await startHelper('object-store', [mode ?? 'none', port]);
   const env = {

@@ -7,7 +7,7 @@ import { failoverCases } from './failover.mjs';
 import { gatewayCases } from './gateway.mjs';
 import { growthCases } from './growth.mjs';
 import { httpWatchesCase } from './http-watches.mjs';
-import { idleCase } from './idle.mjs';
+import { idleCases } from './idle.mjs';
 import { keysCase } from './keys.mjs';
 import { kubernetesCases } from './kubernetes.mjs';
 import { largeCases } from './large.mjs';
@@ -32,11 +32,12 @@ import { watchCases } from './watching.mjs';
 import { webViewCases } from './web-view.mjs';
 
 /**
- * A case is { name, about, systems, metrics, open, rounds?, tool? }. `open(stage)` sets up one contender
+ * A case is { name, about, systems, metrics, open, rounds?, tool?, isTogether? }. `open(stage)` sets up one contender
  * and resolves with { round, close }. `round(n)` resolves with that round's measurements, which
  * include the keys of `metrics`. `rounds(options, contender)` overrides --rounds. A metric is
  * { key, unit, target? }. Higher is better for the unit `/s`, and lower for all others. A case is
- * skipped if the load generator that `tool` names is not available.
+ * skipped if the load generator that `tool` names is not available. With `isTogether`, the contenders'
+ * rounds run at the same time.
  */
 export const cases = [
   ...trafficCases,
@@ -68,7 +69,7 @@ export const cases = [
   httpWatchesCase,
   ...webViewCases,
   ...startupCases,
-  idleCase,
+  ...idleCases,
   microCase,
 ];
 

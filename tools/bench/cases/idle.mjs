@@ -1,30 +1,57 @@
-// Measures the resource usage of an idle node.
+// Measures the resource usage of an idle node. The clusters run side by side for a minute, because
+// shorter or separate windows mostly measure noise.
 
 import { pause } from '../../lib/rig.mjs';
-import { startCpuMeter, sum } from '../kernel.mjs';
+import { readCpuMs, readWakeUps, sum } from '../kernel.mjs';
 import { startCluster } from '../systems/start.mjs';
+import { startWithBackup } from './backup.mjs';
 
-const settleMs = 5000;
+const settleMs = 15_000;
+const secondsMin = 60;
 
-export const idleCase = {
-  name: 'idle',
-  about: 'CPU and memory of an idle node',
-  systems: ['doozer', 'etcd', 'zookeeper'],
-  metrics: [
+export const idleCases = [
+  idleCase(
+    'idle',
+    'CPU and memory of an idle node',
+    ['doozer', 'etcd', 'zookeeper'],
+    async (stage) => ({
+      cluster: await startCluster(stage),
+    }),
+  ),
+  idleCase('idle-backup', 'the same with a backup, including its copier', ['doozer'], (stage) =>
+    startWithBackup(stage, null),
+  ),
+];
+
+function idleCase(name, about, systems, start) {
+  const metrics = [
     { key: 'corePercent', unit: '%' },
     { key: 'rssMb', unit: 'MB' },
-  ],
-  open: async (stage) => {
-    const cluster = await startCluster(stage);
+    { key: 'wakeUpsEachSecond', unit: '' },
+  ];
+  const open = async (stage) => {
+    const { cluster, store } = await start(stage);
     await pause(settleMs);
-    return {
-      round: async () => {
-        const cores = startCpuMeter(cluster.pids());
-        await pause(Math.max(2, stage.options.secs) * 1000);
-        const each = cores();
-        return { corePercent: (sum(each) / each.length) * 100, rssMb: cluster.rssMb() };
-      },
-      close: cluster.end,
+    const close = async () => {
+      await cluster.end();
+      await store?.kill();
     };
-  },
-};
+    return { round: () => measure(cluster, stage), close };
+  };
+  return { name, about, systems, metrics, open, isTogether: true };
+}
+
+async function measure(cluster, { contender, options }) {
+  const pids = cluster.pids();
+  const read = () => [performance.now(), readCpuMs(pids), sum(pids.map(readWakeUps))];
+  const before = read();
+  await pause(Math.max(secondsMin, options.secs) * 1000);
+  const [elapsedMs, cpuMs, wakeUps] = read().map((value, i) => value - before[i]);
+  const nodeMs = elapsedMs * pids.length;
+  return {
+    corePercent: (cpuMs / nodeMs) * 100,
+    rssMb: cluster.rssMb(),
+    // The other systems spread their work over several threads.
+    ...(contender.system === 'doozer' && { wakeUpsEachSecond: (wakeUps / nodeMs) * 1000 }),
+  };
+}
