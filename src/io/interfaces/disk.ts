@@ -38,6 +38,8 @@ export type DiskFile = ReadableFile & {
   readonly close: () => Promise<void>;
 };
 
+export type OpenMode = 'create' | 'write' | 'read' | 'poll';
+
 /** A part of a file to read. */
 export type FileRange = {
   /** Must be the object that the same disk's `open` returned. */
@@ -68,9 +70,10 @@ export type Disk = {
   readonly isCopyOnWrite?: boolean;
   /**
    * Opens a file. `create` makes a new, empty file and fails if it exists. `write` and `read` open
-   * an existing file and return `null` if it is missing.
+   * an existing file and return `null` if it is missing. `poll` is `read` for a few bytes that are
+   * read every few seconds: they stay in the page cache, so the thread may wait for them.
    */
-  readonly open: (path: string, how: 'create' | 'write' | 'read') => Promise<DiskFile | null>;
+  readonly open: (path: string, how: OpenMode) => Promise<DiskFile | null>;
   /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
   readonly list: (directory: string) => Promise<readonly string[]>;
   /** Returns true if a file or directory exists at `path`. */

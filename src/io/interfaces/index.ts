@@ -4,7 +4,7 @@
 // that every implementation must meet.
 export type { Clock, Timer } from './clock.ts';
 export type { Dial, Socket } from './connection.ts';
-export type { Disk, DiskFile, DiskLock, FileRange, ReadableFile } from './disk.ts';
+export type { Disk, DiskFile, DiskLock, FileRange, OpenMode, ReadableFile } from './disk.ts';
 export type { DiskMaintenance, DiskSpace, LeftoverFacts } from './disk-maintenance.ts';
 export type { HistoryStore } from './history-store.ts';
 export type { DirectorySizes, Host } from './host.ts';

@@ -2,13 +2,16 @@
 // event loop iterations for every log write.
 import {
   close,
+  closeSync,
   constants,
   fdatasync,
   fdatasyncSync,
   fstat,
+  fstatSync,
   fsync,
   ftruncate,
   open,
+  openSync,
   read,
   readSync,
   writeSync,
@@ -17,7 +20,7 @@ import {
 } from 'node:fs';
 import { assert } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
-import type { DiskFile } from '../interfaces/index.ts';
+import type { DiskFile, OpenMode } from '../interfaces/index.ts';
 import { measureUnsharedBytes, tryAllocate, tryReserve } from './allocate.ts';
 import { diskFailedError, systemErrorCode } from './failure.ts';
 import { InlineSyncPolicy } from './inline-sync-policy.ts';
@@ -41,6 +44,7 @@ const flags = {
   create: constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
   write: constants.O_RDWR,
   read: constants.O_RDONLY,
+  poll: constants.O_RDONLY,
 } as const;
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
@@ -56,17 +60,20 @@ const openDescriptor = (path: string, how: number): Promise<number> =>
  */
 export async function openFile(
   path: string,
-  how: 'create' | 'write' | 'read',
+  how: OpenMode,
   assertWritable: () => void,
 ): Promise<DiskFile | null> {
   if (how === 'create') assertWritable();
   let fd: number;
   try {
-    fd = await retryWhileOutOfFiles(() => openDescriptor(path, flags[how]));
+    fd = await retryWhileOutOfFiles(async () =>
+      how === 'poll' ? openSync(path, flags[how]) : openDescriptor(path, flags[how]),
+    );
   } catch (error) {
     if (how !== 'create' && systemErrorCode(error) === 'ENOENT') return null;
     throw diskFailedError(how === 'create' ? 'create' : 'open', path, error);
   }
+  if (how === 'poll') return new SystemFile(fd, path, assertWritable, true);
   if (how === 'create') await inheritOwner(path);
   const file = new SystemFile(fd, path, assertWritable);
   await file.loadSize();
@@ -77,6 +84,8 @@ export class SystemFile implements DiskFile {
   readonly #fd: number;
   readonly #path: string;
   readonly #assertWritable: () => void;
+  /** Reads without the thread pool, where each call would cost an idle node a wake-up. */
+  readonly #isPolled: boolean;
   #size = 0;
   /** True if the size changed since the last sync, in which case the inode must be synced too. */
   #isResizedSinceSync = true;
@@ -84,7 +93,8 @@ export class SystemFile implements DiskFile {
   #isOpen = true;
   readonly #syncPolicy = new InlineSyncPolicy();
 
-  constructor(fd: number, path: string, assertWritable: () => void) {
+  constructor(fd: number, path: string, assertWritable: () => void, isPolled = false) {
+    this.#isPolled = isPolled;
     this.#fd = fd;
     this.#path = path;
     this.#assertWritable = assertWritable;
@@ -98,6 +108,7 @@ export class SystemFile implements DiskFile {
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
+    if (this.#isPolled) return this.readBlocking(position, length);
     const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     let have = 0;
     while (have < length) {
@@ -223,6 +234,7 @@ export class SystemFile implements DiskFile {
   }
 
   async size(): Promise<number> {
+    if (this.#isPolled) return this.#callBlocking('stat', () => fstatSync(this.descriptor).size);
     const stats = await this.#callFs<{ size: number }>('stat', (done) => fstat(this.#fd, done));
     return stats.size;
   }
@@ -230,11 +242,20 @@ export class SystemFile implements DiskFile {
   async close(): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
+    if (this.#isPolled) return this.#callBlocking('close', () => closeSync(this.#fd));
     await new Promise<void>((resolve, reject) => {
       close(this.#fd, (error) =>
         error ? reject(diskFailedError('close', this.#path, error)) : resolve(),
       );
     });
+  }
+
+  #callBlocking<T>(operation: string, run: () => T): T {
+    try {
+      return run();
+    } catch (error) {
+      throw diskFailedError(operation, this.#path, error);
+    }
   }
 
   #callFs<T>(operation: string, run: (done: Callback<T>) => void): Promise<T> {

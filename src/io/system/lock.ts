@@ -15,15 +15,25 @@
 // - The holder rewrites a file that was removed or damaged, unless it was paused for so long that a
 //   contender may have used the directory. Its memory may have the only copy of other removed files.
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  futimes,
+  openSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { link, open, readFile, readlink, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { ClusterError, limits } from '../../base/index.ts';
+import { promisify } from 'node:util';
+import { ClusterError, limits, repeat } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
-import type { DiskLock } from '../interfaces/index.ts';
+import type { DiskLock, Timer } from '../interfaces/index.ts';
+import { systemClock } from './clock.ts';
 import { diskFailedError, systemErrorCode } from './failure.ts';
 import { isOutOfFiles } from './open-files.ts';
 
@@ -151,7 +161,7 @@ class HeldDirectoryLock implements DirectoryLock {
   readonly #times: LockTimes;
   /** The start time of the last read that found this process's name in the file. */
   #confirmedAt = { sinceStartMs: Number.NEGATIVE_INFINITY, wallMs: 0 };
-  #renewTimer: NodeJS.Timeout;
+  readonly #renewTimer: Timer;
   #state: 'held' | 'lost' | 'released' = 'held';
 
   constructor(
@@ -164,7 +174,7 @@ class HeldDirectoryLock implements DirectoryLock {
     this.#ownLockFile = ownLockFile;
     this.#lockSocket = lockSocket;
     this.#times = times;
-    this.#renewTimer = this.#scheduleRenewal();
+    this.#renewTimer = repeat(systemClock(), times.renewIntervalMs, () => this.#renew());
   }
 
   readonly assertHeld = (): void => {
@@ -229,12 +239,8 @@ class HeldDirectoryLock implements DirectoryLock {
 
   /** Stops renewing without removing the file. Contenders take over after the timeout. */
   abandon(): void {
-    clearTimeout(this.#renewTimer);
+    this.#renewTimer.cancel();
     this.#state = 'released';
-  }
-
-  #scheduleRenewal(): NodeJS.Timeout {
-    return setTimeout(() => void this.#renew(), this.#times.renewIntervalMs).unref();
   }
 
   async #renew(): Promise<void> {
@@ -244,7 +250,7 @@ class HeldDirectoryLock implements DirectoryLock {
     } catch {
       // The next write rereads the file and reports any error.
     }
-    if (this.#state === 'held') this.#renewTimer = this.#scheduleRenewal();
+    if (this.#state !== 'held') this.#renewTimer.cancel();
   }
 
   #confirmOrMarkLost(text: string | null, startedAt: ReturnType<typeof readClocks>): void {
@@ -284,20 +290,23 @@ async function readLockFile(path: string): Promise<LockFileState | null> {
  */
 async function touch(path: string, mine: string): Promise<string | null> {
   try {
-    const file = await open(path, 'r+');
+    // Only the write uses the thread pool, because a frozen file system blocks it. The rest is cached.
+    const fd = openSync(path, 'r+');
     try {
-      const text = await file.readFile('utf8');
+      const text = readFileSync(fd, 'utf8');
       const now = new Date();
-      if (text === mine) await file.utimes(now, now);
+      if (text === mine) await setFileTimes(fd, now, now);
       return text;
     } finally {
-      await file.close();
+      closeSync(fd);
     }
   } catch (error) {
     if (isGone(error)) return null;
     throw error;
   }
 }
+
+const setFileTimes = promisify(futimes);
 
 const isGone = (error: unknown): boolean => ['ENOENT', 'ESTALE'].includes(systemErrorCode(error));
 

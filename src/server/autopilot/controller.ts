@@ -4,6 +4,7 @@ import {
   limits,
   type NodeId,
   parseNodeId,
+  repeat,
   utf8,
 } from '../../base/index.ts';
 import {
@@ -46,7 +47,7 @@ export type MembershipControllerDeps = {
 const checkEveryMs = 100;
 /** Half of the shortest member timeout, so that a member's silence is noticed before it matters. */
 const idleCheckEveryMs = limits.silenceMinMs / 2;
-/** The controller is idle after this long with no new entry and nothing to wait for. */
+/** The controller is idle after this long with no step to take and no member to wait for. */
 const idleAfterMs = 2000;
 /**
  * The backoff between leadership transfers. A node that is re-elected after a transfer may be the
@@ -62,7 +63,7 @@ const downMark = 'down: ';
 
 /**
  * Reconciles the membership with the voter slots in /ctl/cal, the roster and the members' health. Runs
- * every 100 ms, or less often in an idle cluster, on the leader only, and takes one step at a time. It
+ * every 100 ms, or less often in a stable cluster, on the leader only, and takes one step at a time. It
  * holds no state that a new leader would need.
  */
 export class MembershipController {
@@ -77,8 +78,7 @@ export class MembershipController {
    */
   readonly #downVotersWithBlockedStateFile = new Set<NodeId>();
   #lastChange = { index: 0, seenAtMs: 0 };
-  #lastAppliedIndex = 0;
-  #idleAtMs = Number.POSITIVE_INFINITY;
+  #idleAtMs = 0;
   #timer: Timer | null = null;
   #isStepInFlight = false;
   #lastTransferAtMs = Number.NEGATIVE_INFINITY;
@@ -96,11 +96,9 @@ export class MembershipController {
   start(): void {
     if (this.#isStopped) return;
     const { clock } = this.#deps;
-    const isIdle = clock.now() >= this.#idleAtMs;
-    this.#timer = clock.after(isIdle ? idleCheckEveryMs : checkEveryMs, () => {
-      this.#reconcile();
-      this.start();
-    });
+    this.#markBusy();
+    const getIntervalMs = () => (clock.now() >= this.#idleAtMs ? idleCheckEveryMs : checkEveryMs);
+    this.#timer = repeat(clock, getIntervalMs, () => this.#reconcile());
   }
 
   stop(): void {
@@ -110,15 +108,12 @@ export class MembershipController {
 
   #reconcile(): void {
     const { node, clock } = this.#deps;
-    const view = node.view();
-    if (view.appliedIndex !== this.#lastAppliedIndex) this.#markBusy();
-    this.#lastAppliedIndex = view.appliedIndex;
     if (!node.isLeader()) {
       this.#caughtUpSince.clear();
       this.#downVotersWithBlockedStateFile.clear();
       return;
     }
-    const status = node.status();
+    const [status, view] = [node.status(), node.view()];
     this.#trackCaughtUp(status, clock.now());
     if (this.#caughtUpSince.size < status.peers.length || status.missingVoterCount > 0)
       this.#markBusy();

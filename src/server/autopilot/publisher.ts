@@ -1,4 +1,4 @@
-import { isVoter, noLease, sameBytes, utf8 } from '../../base/index.ts';
+import { isVoter, noLease, repeat, sameBytes, utf8 } from '../../base/index.ts';
 import { awaitsSeedsName, nameServiceFile, nodeFile } from '../../core/paths/index.ts';
 import { type Command, fileAt } from '../../core/tree/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
@@ -82,11 +82,9 @@ export class NodeFilePublisher {
   start(): void {
     if (this.#isStopped) return;
     const { clock, heartbeatIntervalMs } = this.#deps;
-    const checkMs = this.#areStaticFilesCurrent ? steadyCheckMs : initialCheckMs;
-    this.#timer = clock.after(Math.min(checkMs, heartbeatIntervalMs), () => {
-      this.#publish();
-      this.start();
-    });
+    const getIntervalMs = () =>
+      Math.min(this.#areStaticFilesCurrent ? steadyCheckMs : initialCheckMs, heartbeatIntervalMs);
+    this.#timer = repeat(clock, getIntervalMs, () => this.#publish());
   }
 
   stop(): void {

@@ -1,7 +1,7 @@
 // Chooses the address of a node that listens on a wildcard without --advertise, and chooses again
 // whenever the machine's addresses change.
 import { isIPv4 } from 'node:net';
-import { errorMessage, limits } from '../../base/index.ts';
+import { errorMessage, limits, repeat } from '../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import {
   formatHostPort,
@@ -99,13 +99,11 @@ export class AddressFollower {
   start(node: FollowingNode): void {
     if (this.#isStopped) return;
     const { clock, logger } = this.#deps;
-    this.#timer = clock.after(limits.ownAddressCheckMs, () => {
-      void this.#poll(node)
-        .catch((error: unknown) =>
-          logger.debug({ error: errorMessage(error) }, 'cannot check the address of this node'),
-        )
-        .then(() => this.start(node));
-    });
+    this.#timer = repeat(clock, limits.ownAddressCheckMs, () =>
+      this.#poll(node).catch((error: unknown) =>
+        logger.debug({ error: errorMessage(error) }, 'cannot check the address of this node'),
+      ),
+    );
   }
 
   stop(): void {

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { getAdvice, type ServerProgram } from '../../base/index.ts';
+import { getAdvice, repeat, type ServerProgram } from '../../base/index.ts';
 import { Alarms } from '../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
 import {
@@ -35,7 +35,6 @@ export class ProcessHost implements Host {
   readonly #startedAtMs: number;
   #diskUsage: ReturnType<Host['diskUsage']>;
   #loggedDiskFullAdvice: string | null = null;
-  #readFreeBytes: (() => Promise<number | null>) | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -65,13 +64,16 @@ export class ProcessHost implements Host {
     const { clock, dataDirectory } = this.#deps;
     if (dataDirectory === null || this.#isStopped) return;
     const directory = resolve(dataDirectory);
-    this.#readFreeBytes ??= createFreeSpaceReader(directory);
-    const [freeBytes, measured] = await Promise.all([
-      this.#readFreeBytes().catch(() => null),
-      measureDataDirectory(directory).catch(() => null),
-    ]);
-    this.#diskUsage = { freeBytes, dataBytes: null, ...measured };
-    this.#timer = clock.after(measureEveryMs, () => void this.startMeasuringDisk());
+    const readFreeBytes = createFreeSpaceReader(directory);
+    const measure = async (): Promise<void> => {
+      const [freeBytes, measured] = await Promise.all([
+        readFreeBytes().catch(() => null),
+        measureDataDirectory(directory).catch(() => null),
+      ]);
+      this.#diskUsage = { freeBytes, dataBytes: null, ...measured };
+    };
+    await measure();
+    if (!this.#isStopped) this.#timer = repeat(clock, measureEveryMs, measure);
   }
 
   stop(): void {

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../base/index.ts';
-import type { Disk, DiskFile, DiskLock } from '../../io/interfaces/index.ts';
+import type { Disk, DiskFile, DiskLock, OpenMode } from '../../io/interfaces/index.ts';
 
 /** A data directory in memory. It outlives its node, so that a test can restart the node. */
 export class MemoryDisk implements Disk {
@@ -7,7 +7,7 @@ export class MemoryDisk implements Disk {
   /** Files and directories by path. `null` marks a directory. */
   readonly #entriesByPath = new Map<string, MemoryFile | null>();
 
-  async open(path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> {
+  async open(path: string, how: OpenMode): Promise<DiskFile | null> {
     if (how !== 'create') return this.#entriesByPath.get(path) ?? null;
     if (this.#entriesByPath.has(path))
       throw new ClusterError('ERR_DISK_FAILED', `Cannot create "${path}": it already exists`);

@@ -1,4 +1,4 @@
-import { ClusterError, type Lineage, limits } from '../../base/index.ts';
+import { ClusterError, type Lineage, limits, repeat } from '../../base/index.ts';
 import type { Clock, Logger, LogStore, Timer } from '../../io/interfaces/index.ts';
 import type { NodeHandle } from '../node/index.ts';
 
@@ -36,8 +36,9 @@ export class LeftoverPruner {
   start(): void {
     const { clock, log, onFatalError } = this.#deps;
     if (this.#isStopped || log.diskMaintenance?.pruneLeftovers === undefined) return;
-    this.#timer = clock.after(limits.leftoverCheckMs, () => {
-      this.#pruning = this.#prune().then(() => this.start(), onFatalError);
+    this.#timer = repeat(clock, limits.leftoverCheckMs, () => {
+      this.#pruning = this.#prune().catch(onFatalError);
+      return this.#pruning;
     });
   }
 

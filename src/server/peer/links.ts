@@ -1,5 +1,5 @@
 import type { NodeId, Prng } from '../../base/index.ts';
-import { assert, limits, noBytes } from '../../base/index.ts';
+import { assert, limits, noBytes, repeat } from '../../base/index.ts';
 import type { Clock, Logger, PeerEvents, PeerLinks, Timer } from '../../io/interfaces/index.ts';
 import type { PeerFrame, PeerHello } from '../../protocol/index.ts';
 import {
@@ -128,7 +128,8 @@ export class Links implements PeerLinks {
   start(events: PeerEvents): void {
     assert(this.#events === null, 'links must be started only once');
     this.#events = events;
-    this.#scheduleHeartbeat();
+    const { clock, peerIdleMs = limits.peerIdleMs } = this.#deps;
+    this.#heartbeatTimer = repeat(clock, peerIdleMs, () => this.#checkLinks());
   }
 
   setPeers(addresses: ReadonlyMap<NodeId, string>): void {
@@ -496,20 +497,15 @@ export class Links implements PeerLinks {
     if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.onLinkClosed(peer);
   }
 
-  #scheduleHeartbeat(): void {
-    const everyMs = this.#deps.peerIdleMs ?? limits.peerIdleMs;
-    this.#heartbeatTimer = this.#deps.clock.after(everyMs, () => {
-      for (const dialler of this.#diallers.values()) dialler.checkLiveness();
-      for (const link of this.#inbound) link.checkLiveness();
-      // A member that knows no others may have been restored from a data directory that predates
-      // them.
-      const isMissing =
-        (this.#memberAddressByPeer.size === 0 && this.#ownMembershipAddress !== null) ||
-        [...this.#memberAddressByPeer.keys()].some((peer) => this.#linkTo(peer) === null);
-      this.#dialsExtraAddresses = isMissing && this.#wasPeerMissing;
-      this.#wasPeerMissing = isMissing;
-      this.#updateDiallers();
-      this.#scheduleHeartbeat();
-    });
+  #checkLinks(): void {
+    for (const dialler of this.#diallers.values()) dialler.checkLiveness();
+    for (const link of this.#inbound) link.checkLiveness();
+    // A member that knows no others may have been restored from a data directory that predates them.
+    const isMissing =
+      (this.#memberAddressByPeer.size === 0 && this.#ownMembershipAddress !== null) ||
+      [...this.#memberAddressByPeer.keys()].some((peer) => this.#linkTo(peer) === null);
+    this.#dialsExtraAddresses = isMissing && this.#wasPeerMissing;
+    this.#wasPeerMissing = isMissing;
+    this.#updateDiallers();
   }
 }

@@ -115,7 +115,7 @@ export class DiskReserve {
       [dataDirNames.reserve, reserveBytes],
       [dataDirNames.startReserve, Math.min(limits.startReserveBytes, reserveBytes)],
     ] as const) {
-      const file = await disk.open(path, 'read');
+      const file = await disk.open(path, 'poll');
       if (file === null || (await withFile(file, () => file.size())) >= bytes) continue;
       const freeBytes = (await disk.getFreeBytes?.()) ?? Infinity;
       if (!this.isFull && freeBytes >= limits.diskClearBytes) await disk.remove(path);

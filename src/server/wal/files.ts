@@ -72,7 +72,7 @@ export async function findChange(
   hasContents: (file: DiskFile) => Promise<boolean> = async () => true,
 ): Promise<Damage | null> {
   const found = await tryRead(async () => {
-    const file = await disk.open(path, 'read');
+    const file = await disk.open(path, 'poll');
     if (file === null) return 'no file';
     return withFile(file, async () => {
       const size = await file.size();

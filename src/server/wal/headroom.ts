@@ -4,7 +4,7 @@
 // A failed write is repeated, because the caller still has its bytes. A failed sync never is: the
 // kernel may have dropped the pages, so the process exits and recovery rewrites them.
 import { isDiskFull } from '../../base/index.ts';
-import type { Clock, Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
+import type { Clock, Disk, DiskFile, Logger, OpenMode } from '../../io/interfaces/index.ts';
 import { noSpaceError, parentDirectory } from './files.ts';
 import {
   dataDirNames,
@@ -132,9 +132,9 @@ export class Headroom {
     return releasedBytes === 0 ? 0 : Math.max(0, releasedBytes - (await this.#getFreeBytes()));
   }
 
-  async #open(path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> {
+  async #open(path: string, how: OpenMode): Promise<DiskFile | null> {
     const { disk } = this.#deps;
-    if (how === 'read') return disk.open(path, how);
+    if (how === 'read' || how === 'poll') return disk.open(path, how);
     const file = await this.#retryIfEssential(path, () => disk.open(path, how));
     if (file === null) return null;
     const write = file.write.bind(file);

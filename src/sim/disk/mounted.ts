@@ -1,4 +1,4 @@
-import type { Disk, DiskFile, DiskLock } from '../../io/interfaces/index.ts';
+import type { Disk, DiskFile, DiskLock, OpenMode } from '../../io/interfaces/index.ts';
 import type { SimProcess } from '../process.ts';
 import { isSnapshot, isValueFile } from './damage.ts';
 import { SimDirectory } from './directory-tree.ts';
@@ -37,7 +37,7 @@ export class MountedDisk implements Disk {
     );
   }
 
-  readonly open = (path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> =>
+  readonly open = (path: string, how: OpenMode): Promise<DiskFile | null> =>
     how === 'create'
       ? this.#create(path)
       : this.#runReadOnly(() => {

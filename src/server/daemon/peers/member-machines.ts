@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { isLoopback, unmapIpv4Address } from '../../../base/index.ts';
+import { isLoopback, repeat, unmapIpv4Address } from '../../../base/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import { getAddressHost, stripHostBrackets } from '../../../io/system/index.ts';
 
@@ -22,12 +22,8 @@ export class MemberMachines {
 
   /** Keeps the members' host names resolved until `stop`. */
   start(listAddresses: () => Iterable<string>): void {
-    const hosts = Array.from(listAddresses(), (address) =>
-      stripHostBrackets(getAddressHost(address)),
-    );
-    for (const host of this.#hosts.keys()) if (!hosts.includes(host)) this.#hosts.delete(host);
-    for (const host of hosts) void this.#resolveIfDue(host);
-    this.#timer = this.#clock.after(checkEveryMs, () => this.start(listAddresses));
+    this.#update(listAddresses());
+    this.#timer = repeat(this.#clock, checkEveryMs, () => this.#update(listAddresses()));
   }
 
   stop(): void {
@@ -43,6 +39,12 @@ export class MemberMachines {
       isOwn(ip)
     );
   };
+
+  #update(addresses: Iterable<string>): void {
+    const hosts = Array.from(addresses, (address) => stripHostBrackets(getAddressHost(address)));
+    for (const host of this.#hosts.keys()) if (!hosts.includes(host)) this.#hosts.delete(host);
+    for (const host of hosts) void this.#resolveIfDue(host);
+  }
 
   async #resolveIfDue(host: string): Promise<void> {
     const entry = this.#hosts.get(host) ?? { ips: [], dueAtMs: 0 };

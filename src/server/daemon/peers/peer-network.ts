@@ -1,6 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { repeat } from '../../../base/index.ts';
 import { listPeerAddresses } from '../../../core/roster/index.ts';
-import type { Logger } from '../../../io/interfaces/index.ts';
+import type { Logger, Timer } from '../../../io/interfaces/index.ts';
+import { systemClock } from '../../../io/system/index.ts';
 import {
   createClientTlsLoader,
   type DialRoute,
@@ -26,7 +28,7 @@ export type PeerNetworkDeps = {
   readonly logger: Logger;
 };
 
-const updateEveryMs = 250;
+const updateEveryMs = 500;
 
 /** Decides with which scheme and credentials a node dials its peers, and checks their credentials. */
 export class PeerNetwork {
@@ -35,7 +37,7 @@ export class PeerNetwork {
   /** `null` if a configured secret identifies the nodes, and on a replica. */
   readonly #credentials: MemberCredentials | null;
   #server: Server | null = null;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | null = null;
   #reportedUrls = '';
   #loadDialFiles: (() => DialSettings) | undefined;
   #systemTrust: DialSettings | undefined;
@@ -64,17 +66,17 @@ export class PeerNetwork {
     if (this.#credentials === null && !this.#deps.options.followsMemberList) return;
     this.#server = server;
     this.#record.follow(server);
-    clearInterval(this.#timer);
-    this.#timer = setInterval(() => {
+    this.#timer?.cancel();
+    this.#timer = repeat(systemClock(), updateEveryMs, () => {
       void this.#record.update();
       this.#reportOtherSchemes();
-    }, updateEveryMs).unref();
+    });
   }
 
   async stop(): Promise<void> {
     if (this.#server === null) return;
     this.#server = null;
-    clearInterval(this.#timer);
+    this.#timer?.cancel();
     await this.#record.update();
   }
 

@@ -1,3 +1,4 @@
+import { alignDelay } from '../../../base/index.ts';
 import type { Node } from '../../node/index.ts';
 import { queryCluster } from '../query.ts';
 import { configuredAddresses, type InstanceDeps } from '../types.ts';
@@ -26,7 +27,8 @@ export async function keepAddressCurrent(
       deps.logger.debug({ error: String(error) }, 'failed to update the address, will retry');
     }
     const delayMs = isSettled ? settledCheckIntervalMs : checkIntervalMs;
-    await new Promise<void>((resolve) => deps.env.clock.after(delayMs, resolve));
+    const { clock } = deps.env;
+    await new Promise<void>((resolve) => clock.after(alignDelay(clock, delayMs), resolve));
   }
 }
 

@@ -1,4 +1,4 @@
-import { isVoter, type Lineage } from '../../../base/index.ts';
+import { alignDelay, isVoter, type Lineage } from '../../../base/index.ts';
 import type { SeedReport } from '../../../protocol/native/index.ts';
 import type { Node } from '../../node/index.ts';
 import { discoverByBootCluster } from '../bootstrap/boot-cluster.ts';
@@ -103,7 +103,7 @@ export class Joiner {
    */
   scheduleLeaderCheck(wasLeaderless = false): void {
     const { instanceDeps: deps, node, signal } = this.#deps;
-    deps.env.clock.after(reattachIntervalMs, () => {
+    deps.env.clock.after(alignDelay(deps.env.clock, reattachIntervalMs), () => {
       if (signal.aborted) return;
       const { raft } = node.status();
       const isLeaderless = raft.leader === null;

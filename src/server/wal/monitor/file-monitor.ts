@@ -1,4 +1,4 @@
-import { isDiskFull, limits } from '../../../base/index.ts';
+import { isDiskFull, limits, repeat } from '../../../base/index.ts';
 import type { Clock, DiskLock, Logger, Timer } from '../../../io/interfaces/index.ts';
 import { isFileMissing } from '../files.ts';
 import type { Damage } from '../recovery/corrupt.ts';
@@ -40,10 +40,7 @@ export class FileMonitor {
 
   start(): void {
     if (this.#isStopped) return;
-    this.#timer = this.#deps.clock.after(
-      limits.fileCheckMs,
-      () => void this.#runPass().then(() => this.start()),
-    );
+    this.#timer = repeat(this.#deps.clock, limits.fileCheckMs, () => this.#runPass());
   }
 
   /** Checks the files now, and waits a limited time for their repair. Returns those still damaged. */

@@ -1,4 +1,11 @@
-import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../../base/index.ts';
+import {
+  type Advice,
+  anyIndex,
+  getAdvice,
+  isMismatch,
+  limits,
+  repeat,
+} from '../../../../base/index.ts';
 import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
@@ -81,10 +88,7 @@ export class AlarmMonitor {
 
   start(): void {
     if (this.#isStopped) return;
-    this.#timer = this.#deps.clock.after(checkIntervalMs, () => {
-      this.updateAlarms();
-      this.start();
-    });
+    this.#timer = repeat(this.#deps.clock, checkIntervalMs, () => this.updateAlarms());
   }
 
   updateAlarms(): void {
