@@ -46,7 +46,7 @@ export const accessFlags = [
     description: "print a URI with the voters, the CA's certificate and the new secret",
   },
   ...limitFlags,
-  forceFlag,
+  { ...forceFlag, description: 'drop-old: revoke the old secret even if it was used recently' },
 ] as const satisfies Flag[];
 
 export type AccessContext = CommandContext<typeof accessFlags>;

@@ -1,4 +1,5 @@
 // Flags of `doozer` that more than one command uses. A flag of a single command is declared in that command's file.
+// A command in which a flag means something else replaces the description.
 import { findPurposeProblem, unstatedPurpose } from '../../base/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { parseDurationOption } from './durations.ts';
@@ -47,24 +48,26 @@ export const timeoutFlag = {
   name: 't',
   aliases: ['timeout'],
   valuePlaceholder: 'duration',
-  description:
-    'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
+  description: 'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit)',
   parse: parseDurationOption,
+} as const satisfies Flag;
+
+export const memberTimeoutFlag = {
+  ...timeoutFlag,
+  description: 'give up waiting after this time, such as 300ms or 1m30s (default 15s)',
 } as const satisfies Flag;
 
 export const lengthFlag = {
   name: 'length',
   valuePlaceholder: 'duration',
-  description:
-    'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without --one)',
+  description: 'how long the lease lasts without a keep-alive (default 15s)',
   parse: parseDurationOption,
 } as const satisfies Flag;
 
 export const graceFlag = {
   name: 'grace',
   valuePlaceholder: 'duration',
-  description:
-    'how long the program has to exit before it is killed (default a third of --length; run: 10s)',
+  description: 'how long the program has to exit before it is killed (default a third of --length)',
   parse: parseDurationOption,
 } as const satisfies Flag;
 
@@ -85,14 +88,7 @@ export const atFlag = {
 export const backupKeyFlag = {
   name: 'backup-key',
   valuePlaceholder: 'file',
-  description: 'the key that encrypts the backup or, for run, the store of --keep',
-} as const satisfies Flag;
-
-export const startFlag = {
-  name: 'start',
-  valuePlaceholder: 'value',
-  description:
-    'the first key of a new key space in the "short" format (default 1); run: how long the program may take to start (default 5m)',
+  description: 'the key that encrypts the backup',
 } as const satisfies Flag;
 
 export const advertiseFlag = {
@@ -112,15 +108,14 @@ export const tagFlag = {
   name: 'tag',
   valuePlaceholder: 'tag',
   isRepeatable: true,
-  description: 'an instance tag, such as blue (register, run: may be repeated)',
+  description: 'an instance tag, such as blue; may be repeated',
 } as const satisfies Flag;
 
 export const portFlag = {
   name: 'port',
   valuePlaceholder: 'name=port',
   isRepeatable: true,
-  description:
-    "an additional named port, such as metrics=9090; may be repeated; run: also the program's main port, such as 8080",
+  description: 'an additional named port, such as metrics=9090; may be repeated',
 } as const satisfies Flag;
 
 export const metaFlag = {
@@ -134,14 +129,14 @@ export const adminFlag = {
   name: 'admin',
   valuePlaceholder: 'addr',
   description:
-    "the gateway's admin address, for /services, /metrics, /livez, and /readyz, which returns 200 once the services are loaded (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
+    "the gateway's admin address, for /services, /metrics, /livez, and /readyz, which returns 200 once the services are loaded (default 127.0.0.1:8047; a free port if that is in use)",
 } as const satisfies Flag;
 
 export const yesFlag = {
   name: 'yes',
   aliases: ['y'],
   valuePlaceholder: null,
-  description: 'do not ask for confirmation; backup: encrypt the objects instead of listing them',
+  description: 'do not ask for confirmation',
 } as const satisfies Flag;
 
 export const messageFlag = {
@@ -163,7 +158,7 @@ export const messageFlag = {
 export const forceFlag = {
   name: 'force',
   valuePlaceholder: null,
-  description: 'proceed even if the cluster may lose its majority, or a client its access',
+  description: 'proceed even if the cluster may lose its majority',
 } as const satisfies Flag;
 
 export const prefixFlag = {

@@ -11,7 +11,7 @@ export const backupFlags = [
     description: 'the name or id of the cluster; required if the store contains several',
   },
   backupKeyFlag,
-  yesFlag,
+  { ...yesFlag, description: 'encrypt: encrypt the objects instead of listing them' },
   messageFlag,
 ] as const satisfies Flag[];
 

@@ -15,7 +15,7 @@ const linesPerWrite = 256;
 export const find = defineCommand({
   name: 'find',
   argumentNames: ['path'],
-  flags: [revisionFlag],
+  flags: [{ ...revisionFlag, description: 'the revision to read (default -1, the current one)' }],
   summary: 'list a tree',
   examples: ['doozer find /config --revision 41'],
   help: `Prints <path> and the path of every file and directory below it, one per line, all as of one revision. Directories

@@ -4,7 +4,6 @@ import { keysDirectory, keysOnHoldFile } from '../../core/paths/index.ts';
 import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { parseWholeFlag } from '../arguments/numbers.ts';
-import { startFlag } from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type Json, jsonLine } from '../output/output.ts';
@@ -26,7 +25,12 @@ const flagTable = [
     valuePlaceholder: 'form',
     description: 'the key format of a new key space: uuid, number or short (default uuid)',
   },
-  { ...startFlag, parse: parseWholeFlag },
+  {
+    name: 'start',
+    valuePlaceholder: 'value',
+    description: 'the first key of a new key space in the "short" format (default 1)',
+    parse: parseWholeFlag,
+  },
   {
     name: 'skip',
     valuePlaceholder: 'number',

@@ -14,7 +14,15 @@ import { defineCommand } from '../subcommand.ts';
 export const register = defineCommand({
   name: 'register',
   argumentNames: ['service', 'address'],
-  flags: [lengthFlag, ...checkFlags, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
+  flags: [
+    { ...lengthFlag, description: 'how long the lease lasts without a keep-alive (default 10s)' },
+    ...checkFlags,
+    advertiseFlag,
+    idFlag,
+    tagFlag,
+    portFlag,
+    metaFlag,
+  ],
   summary: 'register a service instance and check its health',
   help: `Registers the server at <address>, HOST:PORT, as an instance of <service>, so that clients can find it by name. A port
 alone means this machine. The command stays in the foreground, checks the server every two seconds, and logs changes to

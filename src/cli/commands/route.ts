@@ -40,7 +40,7 @@ export const route = defineCommand({
   name: 'route',
   argumentNames: ['[host/path]', '[service]'],
   flags: [
-    tagFlag,
+    { ...tagFlag, description: 'use only the instances with this tag, such as blue' },
     {
       name: 'sticky',
       valuePlaceholder: null,

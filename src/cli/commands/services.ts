@@ -28,7 +28,11 @@ const gatewayTimeoutMs = 5000;
 type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
 const flagTable = [
-  adminFlag,
+  {
+    ...adminFlag,
+    description:
+      'the admin address of the gateway to query if the cluster does not respond (default 127.0.0.1:8047)',
+  },
   {
     name: 'weight',
     valuePlaceholder: 'number',

@@ -8,16 +8,25 @@ import {
   lengthFlag,
   metaFlag,
   portFlag,
-  startFlag,
   tagFlag,
 } from '../arguments/shared-flags.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export const runFlags = [
-  lengthFlag,
-  graceFlag,
-  backupKeyFlag,
-  startFlag,
+  {
+    ...lengthFlag,
+    description: 'how long the lease lasts without a keep-alive (default 10s; 15s with --one)',
+  },
+  {
+    ...graceFlag,
+    description: 'how long the program has to exit before it is killed (default 10s)',
+  },
+  { ...backupKeyFlag, description: 'the key that encrypts the store of --keep or --from' },
+  {
+    name: 'start',
+    valuePlaceholder: 'duration',
+    description: 'how long the program may take to start (default 5m)',
+  },
   ...checkFlags,
   ...aliveFlags,
   {
@@ -28,7 +37,11 @@ export const runFlags = [
   advertiseFlag,
   idFlag,
   tagFlag,
-  portFlag,
+  {
+    ...portFlag,
+    description:
+      "the program's main port, such as 8080, or a named one, such as metrics=9090; may be repeated",
+  },
   metaFlag,
   {
     name: 'local',

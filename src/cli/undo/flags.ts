@@ -62,7 +62,7 @@ export const undoFlags = [
     valuePlaceholder: 'store',
     description: "the backup to read if the history is too short (default the node's own)",
   },
-  { ...backupKeyFlag, description: 'the key that encrypts the backup' },
+  backupKeyFlag,
   messageFlag,
 ] as const satisfies Flag[];
 

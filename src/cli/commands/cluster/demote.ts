@@ -1,4 +1,4 @@
-import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
+import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
@@ -17,7 +17,7 @@ export const demote = defineCommand({
   name: 'demote',
   isForOperators: true,
   argumentNames: ['node'],
-  flags: [timeoutFlag, forceFlag],
+  flags: [memberTimeoutFlag, forceFlag],
   summary: 'turn a voter into a spare',
   examples: ['doozer demote 10.0.0.3:8046'],
   help: `Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a spare. It remains a

@@ -1,7 +1,7 @@
 import { ClusterError, parseMembershipRefusal } from '../../../base/index.ts';
 import type { Health } from '../../../client/index.ts';
 import { isResponsive, listReadySpares } from '../../../core/health/index.ts';
-import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
+import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
@@ -21,7 +21,7 @@ export const kick = defineCommand({
   name: 'kick',
   isForOperators: true,
   argumentNames: ['node'],
-  flags: [timeoutFlag, forceFlag],
+  flags: [memberTimeoutFlag, forceFlag],
   summary: 'remove a member from the cluster',
   examples: ['doozer kick 10.0.0.3:8046'],
   help: `Removes a member and waits until the removal is complete. Its slot becomes empty, and the next spare that has caught up

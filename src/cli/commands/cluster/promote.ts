@@ -1,6 +1,6 @@
 import type { Client, Health } from '../../../client/index.ts';
 import { isResponsive } from '../../../core/health/index.ts';
-import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
+import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
@@ -21,7 +21,7 @@ export const promote = defineCommand({
   name: 'promote',
   isForOperators: true,
   argumentNames: ['node', '[slot]'],
-  flags: [timeoutFlag, forceFlag],
+  flags: [memberTimeoutFlag, forceFlag],
   summary: 'turn a spare into a voter',
   examples: ['doozer promote 10.0.0.4:8046'],
   help: `Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just

@@ -1,5 +1,5 @@
 import { isUnresponsive } from '../../../core/health/index.ts';
-import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
+import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   findMember,
   getLeaderView,
@@ -16,7 +16,7 @@ export const transfer = defineCommand({
   name: 'transfer',
   isForOperators: true,
   argumentNames: ['[node]'],
-  flags: [timeoutFlag, forceFlag],
+  flags: [memberTimeoutFlag, forceFlag],
   summary: 'transfer leadership to another voter',
   examples: ['doozer transfer 10.0.0.2:8046'],
   help: `Transfers leadership to <node>, or to the most up-to-date voter, and waits until that node is the leader. Requests are
