@@ -4,7 +4,7 @@ import type { BackupStore } from '../catalogue.ts';
 import { forceEpochCommand, restoreCommand } from '../epochs.ts';
 import type { HistoryConflict } from '../types.ts';
 
-const held = 'keys of the forms number and short are held';
+const keysRefused = 'keys of the forms number and short are refused';
 const restart = 'then start that node, and the others with empty data directories';
 const copyCommand =
   '`doozerd new-epoch --copy --yes DIR`, and remove or change --backup on all nodes';
@@ -28,7 +28,7 @@ export function describeConflict(
   if (kind === 'retired') {
     return {
       kind,
-      cause: `the backup has moved from ${store.name} to another store, so this node has outdated options, and perhaps outdated data; ${held}`,
+      cause: `the backup has moved from ${store.name} to another store, so this node has outdated options, and perhaps outdated data; ${keysRefused}`,
       next: `restart the node with the current --backup; only if the backup has moved back, run ${confirm}`,
     };
   }
@@ -41,7 +41,7 @@ export function describeConflict(
   }
   return {
     kind,
-    cause: `${store.name} has another history than this cluster, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${held}`,
+    cause: `${store.name} has another history than this cluster, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${keysRefused}`,
     next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterId)}\` with an empty DIR; ${restart}`,
   };
 }
