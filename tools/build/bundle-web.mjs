@@ -16,7 +16,7 @@ export async function bundleWeb() {
     entryPoints: ['src/web/main.tsx', 'src/web/styles/main.css', 'src/web/icon.svg'],
     entryNames: '[name]',
     loader: { '.svg': 'copy' },
-    // Nothing is written. The directory only determines the paths in the source maps.
+    // Nothing is written, but splitting needs a directory.
     outdir: join(top, 'dist'),
     write: false,
     bundle: true,
@@ -24,21 +24,11 @@ export async function bundleWeb() {
     format: 'esm',
     target: 'es2023',
     minify: true,
-    sourcemap: true,
     metafile: true,
     plugins: [withoutSideEffects, withInlineLimits],
   });
-  const files = outputFiles.flatMap(({ path, contents, text }) => {
-    const name = basename(path);
-    // The editor's map is large, and describes little but packages.
-    if (name.startsWith('code-editor-'))
-      return name.endsWith('.map')
-        ? []
-        : [[name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*/m, ''))]];
-    return [[name, name.endsWith('.map') ? omitPackageSources(text) : contents]];
-  });
   return new Map([
-    ...files,
+    ...outputFiles.map(({ path, contents }) => [basename(path), contents]),
     ['LICENSES.txt', listLicences('The web view includes', [metafile])],
     [webComponentsName, Buffer.from(JSON.stringify(listBundledComponents([metafile])))],
   ]);
@@ -72,12 +62,3 @@ const withoutSideEffects = {
     });
   },
 };
-
-/** The sources of the packages would be most of the page's size in the npm package. */
-function omitPackageSources(text) {
-  const map = JSON.parse(text);
-  map.sourcesContent = map.sources.map((source, i) =>
-    source.includes('node_modules/') || source.endsWith('.json') ? null : map.sourcesContent[i],
-  );
-  return Buffer.from(JSON.stringify(map));
-}

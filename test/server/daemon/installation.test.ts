@@ -23,7 +23,7 @@ const env = {
 function runWithout(missing: RegExp, args: string[]) {
   const cwd = fs.mkdtempSync(join(tmpdir(), 'doozer-incomplete-'));
   onTestFinished(() => fs.rmSync(cwd, { recursive: true }));
-  const filter = (path: string) => !missing.test(path) && !/lib\/types$|\.map$/.test(path);
+  const filter = (path: string) => !missing.test(path) && !path.endsWith('lib/types');
   for (const path of ['package.json', 'bin', 'dist/lib'])
     fs.cpSync(join(top, path), join(cwd, path), { recursive: true, filter });
   fs.mkdirSync(join(cwd, 'node_modules'));
