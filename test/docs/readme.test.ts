@@ -5,7 +5,6 @@ import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { hasPrograms } from '../support/programs.ts';
-import { isQuick } from '../support/scale.ts';
 import { startShell } from './shell.ts';
 
 const writtenPorts = ['8046', '8047', '8048', '8045', '8000', '8001', '8002', '8003', '2379'];
@@ -21,32 +20,61 @@ function createClone(withFreePorts: (path: string) => string): string {
   return clone;
 }
 
-it.runIf(hasPrograms('bash'))(
-  'replaces a node, runs the program and undoes a deletion as the README says',
-  async () => {
-    const ports = await freePorts(writtenPorts.length);
-    const withFreePorts = (path: string) =>
-      readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
-        String(ports[writtenPorts.indexOf(port)]),
-      );
-    const [, aliases, program, apply, change, replace, undo] = Array.from(
-      withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
-      ([, block]) => block,
+/** Starts the cluster, and returns the README's examples with a shell to run them in. */
+async function startCluster() {
+  const ports = await freePorts(writtenPorts.length);
+  const withFreePorts = (path: string) =>
+    readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
+      String(ports[writtenPorts.indexOf(port)]),
     );
-    const clone = createClone(withFreePorts);
-    const run = startShell(clone);
-    const eventually = (command: string, interval = 250) =>
-      expect.poll(() => run(command), { interval });
-    const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
+  const [, aliases, program, apply, change, replace, undo] = Array.from(
+    withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
+    ([, block]) => block,
+  );
+  const clone = createClone(withFreePorts);
+  const run = startShell(clone);
+  const eventually = (command: string, interval = 250) =>
+    expect.poll(() => run(command), { interval });
+  const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
 
-    await run('shopt -s expand_aliases');
-    await run(aliases);
-    await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
-    await eventually('cat start.log').toContain('with 3 voters');
+  await run('shopt -s expand_aliases');
+  await run(aliases);
+  await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
+  await eventually('cat start.log').toContain('with 3 voters');
 
+  const examples = { program, apply, change, replace, undo };
+  const killNode = async () =>
     expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
-    // The other examples start a dozen programs.
-    if (isQuick) return void (await run('kill $(jobs -pr); wait'));
+  return { ...examples, clone, eventually, killed, killNode, run, spare };
+}
+
+it.runIf(hasPrograms('bash'))(
+  'keeps writing after a node is killed, as the README says',
+  async () => {
+    const { killNode, run } = await startCluster();
+    await killNode();
+    await run('kill $(jobs -pr); wait');
+  },
+);
+
+// These examples start a dozen programs.
+it.runIf(hasPrograms('bash'))(
+  'replaces a node, runs the program and undoes a deletion as the README says @slow',
+  async () => {
+    const {
+      apply,
+      change,
+      clone,
+      eventually,
+      killed,
+      killNode,
+      program,
+      replace,
+      run,
+      spare,
+      undo,
+    } = await startCluster();
+    await killNode();
 
     expect(await run(apply)).toContain('+ greeting: "hello"');
     writeFileSync(join(clone, 'greeter.mts'), program);

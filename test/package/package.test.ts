@@ -17,6 +17,7 @@ const libraryPages = [
   'docs/guides/client.md',
   'docs/guides/locks.md',
   'docs/reference/client-behaviour.md',
+  'docs/reference/log-feed.md',
 ];
 const examples = libraryPages.flatMap(readExamples).map((example, i) => ({ ...example, i }));
 /** These examples start their own nodes. */
@@ -117,6 +118,12 @@ describe('the package, installed into an empty project', () => {
       }`;
     project.write('copies.mjs', program);
     expect(await project.run('copies.mjs')).toEqual(success);
+  });
+
+  it("has none of the web view's source maps", () => {
+    const names = readdirSync(`${project.folder}/node_modules/doozer/dist/lib/ui`);
+    expect(names).toContain('main.js');
+    expect(names.filter((name) => name.endsWith('.map'))).toEqual([]);
   });
 
   it('has a bill of materials', () => {

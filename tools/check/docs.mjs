@@ -1,6 +1,7 @@
 // Checks the docs against the code: links, names, numbers, messages, and the lists of errors,
 // invariants, modules and packages. Also requires doc comments on the public API and on
 // src/io/interfaces.
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
@@ -17,10 +18,17 @@ const sourceText = [...source.values()].join('\n');
 
 /** The pages and headings that releases print or store. They must never disappear. */
 const releasedReferences = {
+  'docs/etcd/api.md': [],
+  'docs/etcd/doozer-etcd.md': [],
+  'docs/guides/data-model.md': [],
+  'docs/guides/http.md': [],
+  'docs/guides/keys.md': [],
   'docs/keys.md': [],
   'docs/operating.md': ['Loss of the quorum', 'Nodes that differ'],
   'docs/operations/first-cluster.md': ['Connections'],
   'docs/operations/memory.md': [],
+  'docs/operations/recovery.md': [],
+  'docs/operations/secure-rollout.md': [],
   'docs/operations/tls-and-secrets.md': [],
   'docs/operations/troubleshooting.md': [
     'An outdated data directory',
@@ -40,6 +48,7 @@ checkLinks();
 checkReferences();
 checkNames();
 checkNumbers();
+checkVersions();
 checkMessages();
 checkDocstrings();
 checkModules();
@@ -169,6 +178,30 @@ function checkNumbers() {
       else if (number !== undefined && value !== values.get(name))
         fault(page, `${name} is ${values.get(name)}, not ${number} ${unit ?? ''}`);
     }
+  }
+}
+
+/** Checks the table of versions against the source, and against the package of each release. */
+function checkVersions() {
+  const page = 'docs/operations/upgrade.md';
+  const codeByRelease = new Map([[JSON.parse(read('package.json')).version, sourceText]]);
+  for (const file of filesUnder('test/released', '.tgz')) {
+    const [, release] = /doozer-([\d.]+)\.tgz$/.exec(file) ?? [];
+    if (release === undefined || codeByRelease.has(release)) continue;
+    const args = ['-xzOf', join(top, file), 'package/dist'];
+    codeByRelease.set(
+      release,
+      execFileSync('tar', args, { encoding: 'latin1', maxBuffer: 2 ** 28 }),
+    );
+  }
+  for (const [release, code] of codeByRelease) {
+    const versions = [
+      release === '0.1.0' ? /\bsessionsVersion = (\d+)/ : /\bnewestVersion = (\d+)/,
+      /\bnativeProtocol = \{ newest: (\d+)/,
+      /\bpeerProtocol = \{ newest: (\d+)/,
+    ].map((pattern) => pattern.exec(code)?.[1]);
+    const row = `| ${[release, ...versions].join(' | ')} |`;
+    if (!read(page).includes(row)) fault(page, `the table of versions lacks the row ${row}`);
   }
 }
 
