@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getCiphers } from 'node:tls';
@@ -211,9 +211,9 @@ test.runIf(hasPrograms('etcd'))('knows every flag of the installed etcd', () => 
   }
 });
 
-test('the reference names every flag', () => {
-  const page = readFileSync('docs/etcd/doozer-etcd.md', 'utf8');
-  expect(etcdFlags.filter(({ name }) => !page.includes(`\`--${name}\``))).toEqual([]);
+test('the help names every flag', async () => {
+  const words = (await run('--help')).output.split(/[\s,]+/);
+  expect(etcdFlags.filter(({ name }) => !words.includes(`--${name}`))).toEqual([]);
 });
 
 test('lowers a request limit that is too high, with a warning', async () => {
