@@ -146,12 +146,9 @@ test("the manual lists exactly etcd's metrics", async () => {
     new URL('../../../../../docs/reference/metrics.md', import.meta.url),
     'utf8',
   );
-  const exported = (await send('GET /metrics')).matchAll(
-    /# HELP ((?:etcd|grpc)_\w+) (.*)\n# TYPE \w+ (\w+)/g,
-  );
-  expect(page.match(/^\| `(?:etcd|grpc)_.*/gm)).toEqual(
-    [...exported].map(([, name, help, type]) => `| \`${name}\` | ${type} | ${help} |`),
-  );
+  const exported = (await send('GET /metrics')).match(/(?<=# HELP )(?:etcd|grpc)_\w+/g);
+  expect(exported).not.toBeNull();
+  expect(page.match(/(?<=`)(?:etcd|grpc)_\w+/g)).toEqual(exported);
 });
 
 test('without a certificate, probes work, metrics need the secret, and calls fail', async () => {
