@@ -5,9 +5,9 @@ import { errorCodes } from '../../src/base/index.ts';
 const page = readFileSync(new URL('../../docs/reference/errors.md', import.meta.url), 'utf8');
 
 test('docs/reference/errors.md lists the correct effect and retry for each code', () => {
-  const documented = [...page.matchAll(/^### (ERR_\w+)\n\neffect `(\w+)`, retry `(\w+)`, legacy /gm)].map(
-    ([, code, effect, retry]) => [code, { effect, retry }],
-  );
+  const documented = [
+    ...page.matchAll(/^### (ERR_\w+)\n\neffect `(\w+)`, retry `(\w+)`, legacy: /gm),
+  ].map(([, code, effect, retry]) => [code, { effect, retry }]);
   expect(Object.fromEntries(documented)).toEqual(errorCodes);
 });
 

@@ -105,7 +105,7 @@ test('docs/reference/errors.md documents the legacy error of each code', () => {
   );
   for (const section of page.split(/^### /m).slice(1)) {
     const code = section.split('\n', 1)[0] as ErrorCode;
-    const expected = /, legacy (.*)/.exec(section)?.[1] ?? '';
+    const expected = /, legacy: (.*)/.exec(section)?.[1] ?? '';
     const conversation = new LegacyConversation();
     conversation.node.failsWith = new ClusterError(code, 'words');
     const [name = '', ...words] = conversation.ask('NOP').split(' ');
