@@ -61,7 +61,7 @@ in that state.
   doozer services --weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
 
 If the cluster does not respond, the command queries the local gateway at --admin and reports the age of its data.
-It also reports whether that gateway holds a service that is no longer registered.
+It also reports whether that gateway retains a service that is no longer registered.
 
 With --json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
 Exit status 1 if the service or instance does not exist.`,
