@@ -139,6 +139,11 @@ export const clusterLimits = {
   /** A member is reported as unresponsive after this long. `--member-timeout` removes it later. */
   memberUnresponsiveMs: 5000,
   /**
+   * How long a member may be away after a clean stop, as for a reboot, before the leader logs that as an
+   * error. The alarm itself is raised as for any other cause.
+   */
+  memberRestartMs: 60_000,
+  /**
    * A member does not count as available after this long without contact, by which time an election
    * would have started.
    */

@@ -16,6 +16,8 @@ export type Alarm = {
 export type RaisedAlarm = Alarm & {
   /** Replaces a `cause` that contains paths or account names, for clients other than operators. */
   readonly redactedCause?: string;
+  /** True while routine work explains the alarm, so that it is not logged as an error. */
+  readonly isExpected?: boolean;
 };
 
 const warningNames: readonly string[] = [
@@ -29,7 +31,7 @@ const warningNames: readonly string[] = [
 export const isWarning = ({ name }: Pick<Alarm, 'name'>): boolean => warningNames.includes(name);
 
 /** Called when an alarm is raised, changes its cause, or is cleared or withdrawn. */
-export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared' | 'withdrawn') => void;
+export type AlarmListener = (alarm: RaisedAlarm, state: 'raised' | 'cleared' | 'withdrawn') => void;
 
 /**
  * The active alarms of one node, as shown by status, metrics, the log and the web view. The
@@ -78,9 +80,10 @@ export class Alarms {
     return this.#detailByName.has(name);
   }
 
-  /** Does nothing if the alarm is already active with the same cause. */
+  /** Does nothing if the alarm is already active with the same cause, and is as expected as before. */
   raise(alarm: RaisedAlarm): void {
-    if (this.#active.get(alarm.name)?.cause === alarm.cause) return;
+    const active = this.#active.get(alarm.name);
+    if (active?.cause === alarm.cause && active.isExpected === alarm.isExpected) return;
     if (this.#active.has(alarm.name) || this.#active.size < limits.alarmsMax) {
       this.#active.set(alarm.name, alarm);
     }

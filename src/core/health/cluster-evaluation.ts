@@ -39,6 +39,8 @@ export type MemberHealth = {
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
   /** Why the member is unreachable, if known. */
   readonly trouble?: string | null;
+  /** True if the member has recently announced a clean stop. */
+  readonly isRestarting?: boolean;
   /** The voters to which the member has no link. */
   readonly unlinked?: readonly string[] | undefined;
 };
@@ -66,6 +68,8 @@ export type ClusterView = {
 export type ClusterAlarm = Alarm & {
   /** How long the condition has lasted, or `null` if unknown. */
   readonly forMs: number | null;
+  /** Present if the alarm concerns only a voter that is restarting. */
+  readonly isExpected?: true;
 };
 
 export type ClusterEvaluation = {
@@ -262,6 +266,10 @@ function createBlockedAlarm(
   };
 }
 
+/** Routine work restarts one voter at a time. */
+const markIfRestarting = (voters: readonly MemberHealth[]): Pick<ClusterAlarm, 'isExpected'> =>
+  voters.length === 1 && voters[0]?.isRestarting ? { isExpected: true } : {};
+
 function checkUnresponsiveVoters(
   view: ClusterView,
   voters: readonly MemberHealth[],
@@ -280,6 +288,7 @@ function checkUnresponsiveVoters(
       cause: `voter ${formatMissingMembers(silent)} ${isOrAre(silent.length)} unresponsive`,
       next: [...formatRecoveryAdvice(advice, silent), ...ifLost].join('; '),
       forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
+      ...markIfRestarting(silent),
     },
   ];
 }
@@ -302,6 +311,7 @@ function checkLaggingVoters(
         ? 'wait; if the transfer does not finish, check the network'
         : `wait if the lag is shrinking; otherwise, ${formatRestart(getAdvice(view.program), formatAddresses(behind))}`,
       forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
+      ...markIfRestarting(behind),
     },
   ];
 }

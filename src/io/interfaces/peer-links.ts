@@ -58,6 +58,8 @@ export type PeerLinks = {
    * the reason is unknown. A missing method is treated as `null`.
    */
   readonly lastErrorFor?: (peer: NodeId) => string | null;
+  /** Returns true if the peer has announced a clean stop within `limits.memberRestartMs`. */
+  readonly isRestarting?: (peer: NodeId) => boolean;
   /** Returns true if a peer has recently rejected a link because it is still loading its data. */
   readonly isLoading?: (peer: NodeId) => boolean;
   /** Returns the peers that only know the old secret. Absent if the links use no secrets. */

@@ -45,14 +45,15 @@ export class ProcessHost implements Host {
     this.#diskUsage = { freeBytes: null, dataBytes: null };
     const { logger, program = 'doozerd' } = deps;
     this.program = program;
-    this.alarms = new Alarms(({ name, cause, next }, state) => {
+    this.alarms = new Alarms(({ name, cause, next, isExpected }, state) => {
       if (name === 'disk-full') {
         // Its figures change all the time, and the log may be on the same disk.
         if (state === 'raised' && next === this.#loggedDiskFullAdvice) return;
         this.#loggedDiskFullAdvice = state === 'raised' ? next : null;
       }
       const hint = next.includes('`doozer ') ? getAdvice(program).commandHint : null;
-      if (state === 'raised')
+      if (state === 'raised' && isExpected) logger.info({ alarm: name, cause }, 'alarm');
+      else if (state === 'raised')
         logger.error({ alarm: name, cause, next, ...(hint && { hint }) }, 'alarm');
       else if (state === 'cleared') logger.info({ alarm: name }, 'alarm cleared');
     });

@@ -81,6 +81,8 @@ export type PeerStatus = {
    * is unknown.
    */
   readonly trouble: string | null;
+  /** True for `limits.memberRestartMs` after the peer has announced a clean stop. */
+  readonly isRestarting: boolean;
 };
 
 export type NodeStatus = {

@@ -23,6 +23,8 @@ export type Link = {
   readonly isUp: boolean;
   /** The connection could not be established at all. */
   readonly isUnreachable: boolean;
+  /** True if the peer has closed the link because it is stopping. */
+  readonly hasPeerStopped: boolean;
   readonly unsentBytes: number;
   /** True if the link was authenticated with the old secret during a rotation. */
   readonly usesOldSecret: boolean;

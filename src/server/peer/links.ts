@@ -92,6 +92,8 @@ export class Links implements PeerLinks {
   #heartbeatTimer: Timer | null = null;
   #stopped: Promise<void> | null = null;
   #onAllLinksClosed: (() => void) | null = null;
+  /** When each member last announced a clean stop. */
+  readonly #stopMsByPeer = new Map<NodeId, number>();
   #framesSent = 0;
   #bytesSent = 0;
   #framesReceived = 0;
@@ -140,6 +142,7 @@ export class Links implements PeerLinks {
     const peers = new Map(addresses);
     peers.delete(nodeId);
     this.#memberAddressByPeer = peers;
+    for (const id of this.#stopMsByPeer.keys()) if (!peers.has(id)) this.#stopMsByPeer.delete(id);
     this.#framesDroppedByPeer = new Map(
       [...peers.keys()].map((id) => [id, this.#framesDroppedByPeer.get(id) ?? 0]),
     );
@@ -253,6 +256,11 @@ export class Links implements PeerLinks {
 
   lastErrorFor(peer: NodeId): string | null {
     return this.linkLogger.lastErrorFor(peer);
+  }
+
+  isRestarting(peer: NodeId): boolean {
+    const stopMs = this.#stopMsByPeer.get(peer);
+    return stopMs !== undefined && this.#deps.clock.now() - stopMs < limits.memberRestartMs;
   }
 
   listOldSecretPeers(): readonly { readonly id: NodeId; readonly address: string }[] {
@@ -492,6 +500,8 @@ export class Links implements PeerLinks {
     if (!expected && !isLinkedElsewhere)
       this.linkLogger.logDown(peer, reason, from, link.isUnreachable);
     if (peer === null || expected) return;
+    if (link.hasPeerStopped && link.peer !== null && this.#memberAddressByPeer.has(peer))
+      this.#stopMsByPeer.set(peer, this.#deps.clock.now());
     // Always report the loss of an established link: when a peer is killed both links close, and
     // the first is the earliest signal. Report a failed dial only if there is no other link.
     if (link.peer !== null || this.#linkTo(peer) === null) this.#events?.onLinkClosed(peer);

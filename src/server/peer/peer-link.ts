@@ -87,6 +87,7 @@ export class PeerLink implements Link {
   #hasReceivedSinceCheck = true;
   #silentIntervalCount = 0;
   #isClosed = false;
+  #closeCode: number | null = null;
   #hasFailedToConnect = false;
 
   constructor(deps: PeerLinkDeps) {
@@ -180,6 +181,10 @@ export class PeerLink implements Link {
     this.#closeReason ??= reason;
   }
 
+  get hasPeerStopped(): boolean {
+    return this.#closeCode === closeCodes.stopping;
+  }
+
   get isUnreachable(): boolean {
     return this.#hasFailedToConnect;
   }
@@ -213,6 +218,7 @@ export class PeerLink implements Link {
   onClose(code: number, theirReason: string): void {
     assert(!this.#isClosed, 'a link must close only once');
     this.#isClosed = true;
+    this.#closeCode = code;
     this.#handshakeTimer.cancel();
     const isRejectedByPeer = this.#closeReason === null && code === closeCodes.refused;
     this.#wasOwnProofRefused =

@@ -17,6 +17,13 @@ test('notifies the listener only when an alarm is raised, changes its cause or i
   expect(alarms.active).toEqual([]);
 });
 
+test('notifies the listener again when an alarm is no longer expected', () => {
+  const notified: unknown[] = [];
+  const alarms = new Alarms(({ isExpected }) => notified.push(isExpected));
+  for (const isExpected of [true, true, false]) alarms.raise({ ...alarm('a'), isExpected });
+  expect(notified).toEqual([true, false]);
+});
+
 test('reconciling a set of names leaves other alarms active', () => {
   const alarms = new Alarms();
   alarms.raise(alarm('certificate'));

@@ -111,10 +111,11 @@ export class AlarmMonitor {
       ...checkValues(status, getAdvice(host.program)),
       ...checkLocalNode(status, host),
       ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
-        ({ name, cause, next }): AlarmCondition => ({
+        ({ name, cause, next, isExpected = false }): AlarmCondition => ({
           name,
           cause,
           next,
+          isExpected,
           raiseAfterMs: waitMaxMs[name] ?? 0,
         }),
       ),

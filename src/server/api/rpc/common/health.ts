@@ -128,6 +128,7 @@ export function evaluateClusterHealth(
     members: health.members.map((member) => ({
       ...member,
       trouble: peerErrors.get(member.id) ?? null,
+      isRestarting: peers.some((peer) => peer.id === member.id && peer.isRestarting),
     })),
     leaderAddress: raft.membership.addresses.get(id) ?? null,
   });
