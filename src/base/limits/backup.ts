@@ -148,6 +148,8 @@ export const backupLimits = {
   backupContinuationCheckMs: 6000,
   /** How long a stopping node waits for its last writes to be backed up. */
   backupFlushMs: 5000,
+  /** The part of that time in which it leaves the upload to another node that is copying. */
+  backupPeerFlushMs: 2500,
   /** The range of the exponential backoff after a store failure. */
   backupRetryMsMin: 500,
   backupRetryMsMax: 30_000,

@@ -71,6 +71,8 @@ export class Copier {
   /** When the pending read of the store's marker started. */
   #markerRequestedAtMs = Number.POSITIVE_INFINITY;
   #onFlushed: (() => void) | null = null;
+  /** The node's commit index at the start of the flush. */
+  #flushIndex = Number.POSITIVE_INFINITY;
 
   constructor(deps: CopierDeps) {
     this.#deps = deps;
@@ -105,6 +107,7 @@ export class Copier {
     this.#peerCopiers.onPeerReport(progress);
     if (progress.active !== null) this.#log.history.onPeerUpload();
     if (!this.#isActive) this.#adoptPeerProgress();
+    this.#endFlushIfStoredByPeer();
   }
 
   /** Uploads now instead of at the next interval, unless another copier is active. */
@@ -121,9 +124,36 @@ export class Copier {
   flush(): Promise<void> {
     return new Promise((resolve) => {
       this.#onFlushed = resolve;
-      this.#apply({ kind: 'activated' });
-      this.#interruptAnyWaitController.abort();
+      void this.#findFlushIndex();
+      void this.#activateForFlush();
     });
+  }
+
+  async #findFlushIndex(): Promise<void> {
+    try {
+      const response = await new NodeView(this.#deps).readStatus(this.#stopController.signal);
+      if (response !== null && this.#isFlushing) this.#flushIndex = response.committed.index;
+      this.#endFlushIfStoredByPeer();
+    } catch (error) {
+      // The copy loop reports an unreachable node.
+      if (!(error instanceof ClusterError)) throw error;
+    }
+  }
+
+  /** A standby first waits for the active peer, which would win every race for the next upload. */
+  async #activateForFlush(): Promise<void> {
+    const { clock, uploadIntervalMs } = this.#deps;
+    const isPeerCopying = !this.#isActive && this.#peerCopiers.activePeers.length > 0;
+    if (isPeerCopying && uploadIntervalMs < limits.backupPeerFlushMs)
+      await pause(clock, limits.backupPeerFlushMs, this.#stopController.signal);
+    if (!this.#isFlushing) return;
+    this.#apply({ kind: 'activated' });
+    this.#interruptAnyWaitController.abort();
+  }
+
+  #endFlushIfStoredByPeer(): void {
+    if (this.#peerCopiers.activePeers.some(({ storedIndex }) => storedIndex >= this.#flushIndex))
+      this.#endFlush();
   }
 
   async stop(): Promise<void> {
@@ -135,6 +165,7 @@ export class Copier {
   #endFlush(): void {
     this.#onFlushed?.();
     this.#onFlushed = null;
+    this.#flushIndex = Number.POSITIVE_INFINITY;
   }
 
   #apply(...events: readonly CopierEvent[]): void {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createPrng as prngOf, utf8 } from '../../../src/base/index.ts';
+import { limits, createPrng as prngOf, utf8 } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
 import {
   initStore,
@@ -154,6 +154,27 @@ test('a flush stores all committed entries, even on a standby copier', async () 
   await clock.advance(0);
   await flushed;
   expect((await restored()).lastEntry.index).toBe(cluster.index);
+});
+
+test.each([
+  ['leaves the upload to an active peer', true, 'standby'],
+  ['takes over if that peer has stopped', false, 'copying'],
+])('the flush of a standby %s', async (_, isPeerRunning, state) => {
+  const { clock, fakeCluster: cluster, copier, restored, busy } = await createBackupFixture();
+  const follower = copier(cluster.node({ leads: false }));
+  const onReport = ({ progress }) => progress && follower.one.onPeerProgress(progress);
+  const leader = copier(cluster.node(), { address: 'b:1', onReport });
+  await busy(30);
+  if (!isPeerRunning) await leader.one.stop();
+  cluster.set('/last', '');
+  const { index } = cluster;
+  let isFlushed = false;
+  void follower.one.flush().then(() => {
+    isFlushed = true;
+  });
+  for (let ms = 0; !isFlushed && ms < limits.backupFlushMs; ms += 100) await clock.advance(100);
+  expect([isFlushed, follower.one.report().state]).toEqual([true, state]);
+  expect((await restored()).lastEntry.index).toBe(index);
 });
 
 test('copies the entries of damaged trailing objects again', async () => {
