@@ -70,7 +70,10 @@ const entriesPerYield = 2000;
  * Number of increments to prefetch. This hides the store's latency, and digests arrive slightly
  * after their entries.
  */
-const prefetchCount = 4;
+const prefetchCountMin = 4;
+/** A small cluster stores a tiny increment each second, so more of those are prefetched. */
+const prefetchCountMax = 16;
+const prefetchBytesMax = 1 << 20;
 
 /**
  * Restores the requested state of an epoch. Verifies every object, the continuity between objects,
@@ -545,9 +548,11 @@ class LogReplay {
   #prefetch({ before, entries }: Increment): void {
     let at = before.index + entries.length;
     const target = new Set<string>();
-    while (target.size < prefetchCount) {
+    for (let bytes = 0; target.size < prefetchCountMax; ) {
       const [next] = this.#listing.findContaining(at + 1);
       if (next === undefined) break;
+      bytes += next.sizeBytes;
+      if (target.size >= prefetchCountMin && bytes > prefetchBytesMax) break;
       target.add(next.name);
       at = next.lastIndex;
     }

@@ -25,3 +25,17 @@ test('an automatic restore from a slow store logs each step, and stops logging w
     ...Array(2).fill('uploading chunk 1 of the new full copy'),
   ]);
 });
+
+test('a restore reads 16 small increments at once', async () => {
+  const { store, copied, restored } = await createBackupFixture();
+  await copied(60);
+  let [openCount, openCountMax] = [0, 0];
+  store.chooseFault = async () => {
+    openCountMax = Math.max(openCountMax, ++openCount);
+    await Promise.resolve();
+    openCount--;
+    return null;
+  };
+  await restored();
+  expect(openCountMax).toBe(16);
+});
