@@ -40,6 +40,8 @@ export class ProxiedService {
   readonly #leavingInstances = new Set<ProxiedInstance>();
   /** The leaving instances whose supervisors are asked to wait for their requests. */
   readonly #markedInstances = new Set<ProxiedInstance>();
+  /** Until then, the successor of a singleton that has drained is expected. */
+  #handoverEndMs = Number.NEGATIVE_INFINITY;
   readonly #unservedLog: UnservedLog;
   /** `null` if the instances must be rebuilt. */
   #endpoints: readonly Endpoint[] | null = noEndpoints;
@@ -68,24 +70,31 @@ export class ProxiedService {
     return this.#deps.directory.usableEndpoints(this.name, null) !== null;
   }
 
-  /** Whether the restart of an instance waits for requests of this gateway. */
+  /** Whether the restart of an instance waits for requests of this gateway, or a singleton is moving. */
   get isDraining(): boolean {
-    return this.#markedInstances.size > 0;
+    return this.#markedInstances.size > 0 || this.#isHandingOver;
+  }
+
+  get #isHandingOver(): boolean {
+    return this.#deps.clock.now() < this.#handoverEndMs;
   }
 
   /** Whether this state can be evicted. */
   get isIdle(): boolean {
-    return this.#instances.size === 0 && this.inFlightCount === 0;
+    return this.#instances.size === 0 && this.inFlightCount === 0 && !this.#isHandingOver;
   }
 
   /** Reloads the endpoints from the service directory. Returns true if they changed. */
   refresh(): boolean {
     const endpoints = this.#deps.directory.usableEndpoints(this.name, this.#tag) ?? noEndpoints;
+    if (endpoints.length === 0 && this.#isSingletonDraining())
+      this.#handoverEndMs = this.#deps.clock.now() + limits.runDrainMs;
     if (endpoints === this.#endpoints) return false;
     this.#endpoints = endpoints;
     const before = this.#instances;
     this.#instances = new Map();
     const isServed = endpoints.some(({ state }) => state === 'passing');
+    if (isServed) this.#handoverEndMs = Number.NEGATIVE_INFINITY;
     for (const endpoint of endpoints) {
       const { address, state } = endpoint;
       const isSpare = isServed && state === 'failing';
@@ -121,6 +130,12 @@ export class ProxiedService {
     return this.#deps.directory
       .instances(this.name)
       .some(({ instance }) => instance?.address === address && instance.state === 'draining');
+  }
+
+  #isSingletonDraining(): boolean {
+    return this.#deps.directory
+      .instances(this.name)
+      .some(({ instance }) => instance?.isSingle && instance.state === 'draining');
   }
 
   reportUnserved(): void {

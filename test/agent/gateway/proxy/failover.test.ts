@@ -19,11 +19,16 @@ const by = { name: '', address: '127.0.0.1', time: 1000 };
  * Starts a proxy with a real table, in which `web/a` responds only to `/quick`. The test supplies the
  * result of each probe. By default the pause after a probe outlasts the test.
  */
-async function startFailover(fields: object = {}, connectMs = 600_000, overdueMs = 600_000) {
+async function startFailover(
+  fields: object = {},
+  connectMs = 600_000,
+  overdueMs = 600_000,
+  waitMs = 600_000,
+) {
   const probes: ((result: ProbeResult) => void)[] = [];
   const probe = () => new Promise<ProbeResult>((resolve) => probes.push(resolve));
   const { table } = createTable({});
-  const timeouts = { connectMs, overdueMs, stopMs: 0 };
+  const timeouts = { connectMs, overdueMs, stopMs: 0, waitMs };
   const { port } = await startProxy({ directory: table, probePort: probe, timeouts });
   const held: ServerResponse[] = [];
   const old = await instance(({ url }, response) => {
@@ -144,6 +149,22 @@ it('pauses the probes of a responsive instance while it is registered as drainin
   failover.expire();
   for (let i = 0; i < 3; i++) await failover.endProbe('silent');
   expect((await response).status).toBe(502);
+});
+
+it.each([
+  ['waits for the successor of a singleton that has drained', single, 200],
+  ['does not wait longer for another service that has drained', {}, 503],
+])('%s', async (_, fields, status) => {
+  const failover = await startFailover(fields, 600_000, 600_000, 300);
+  await sendRequest(failover.port, 'web.localhost', { path: '/quick' });
+  failover.drain();
+  failover.deregister();
+  const response = sendRequest(failover.port, 'web.localhost', { method: 'POST' });
+  // This request starts later, so its 503 shows that the ordinary wait has passed.
+  expect((await sendRequest(failover.port, 'other.localhost')).status).toBe(503);
+  if (status === 503) await response;
+  failover.addSuccessor();
+  expect((await response).status).toBe(status);
 });
 
 it('retries without another probe when the successor becomes healthy', async () => {
