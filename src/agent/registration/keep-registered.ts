@@ -97,6 +97,8 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
     isDisconnected = reason !== null;
   };
 
+  /** A supervised program fails its check after each start, until it has opened its port. */
+  let isStarting = plan.watchHealth !== undefined;
   // Wait for the first result, so that a service that is not up yet is never registered as passing.
   const firstResult = new Promise<void>((resolveFirst) => {
     const report: Registration['report'] = (state, reason = '', more) => {
@@ -105,8 +107,10 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
       const shouldLog = isNew && (state === 'failing' || (state === 'passing' && !isFirst));
       current = { ...current, state, reason, portTaken: more?.portTaken === true };
       registration?.report(state, reason, more);
+      if (state !== 'failing') isStarting = state === 'draining';
+      const problem = isStarting && !current.portTaken ? 'is not ready yet' : 'is failing';
       if (shouldLog)
-        log(state === 'failing' ? `${service} is failing: ${reason}` : `${service} is healthy`);
+        log(state === 'failing' ? `${service} ${problem}: ${reason}` : `${service} is healthy`);
       resolveFirst();
     };
     // Run the loop even with `watchHealth`, because it also detects address changes.
