@@ -22,6 +22,7 @@ jobs:
             install,
             drills,
             combined,
+            ordinary,
             ageing,
             operations,
             artefacts,

@@ -44,6 +44,8 @@ export class Host {
   /** The shell command of each unit. A change applies at the unit's next start, as does one of `env`. */
   readonly units = new Map<string, string>();
   env: Record<string, string> = {};
+  /** If false, `setClock` has no effect, and reading the clock is as fast as usual. */
+  hasOwnClock = true;
   isPaused = false;
   /** True if the machine will never return. */
   isLost = false;
@@ -191,9 +193,12 @@ export class Host {
     }
   }
 
-  async stop(): Promise<void> {
-    const units = [...this.#running.values()].filter(({ isRunning }) => isRunning);
-    this.#running.clear();
+  /** Stops the units with these names, or all of them. */
+  async stop(names: readonly string[] = [...this.#running.keys()]): Promise<void> {
+    const units = names
+      .flatMap((name) => this.#running.get(name) ?? [])
+      .filter(({ isRunning }) => isRunning);
+    for (const name of names) this.#running.delete(name);
     const stopUnit = async (unit: Subprocess): Promise<void> => {
       // `nsenter` forwards no signal, and may not have started its child yet.
       const findChild = () =>
@@ -301,7 +306,8 @@ export class Host {
     const enter = ['nsenter', '-t', `${this.#init?.pid}`, '--mount', '--uts', '--net', '--pid'];
     const own = { HOME: home, DRILL_HOST: this.name, DRILL_STAGING: `${this.isStaging}` };
     // Go's programs do not read the clock through the C library.
-    const clock = this.name === 'store' ? '' : `export LD_PRELOAD='${faketimeLibrary}';`;
+    const isFaked = this.hasOwnClock && this.name !== 'store';
+    const clock = isFaked ? `export LD_PRELOAD='${faketimeLibrary}';` : '';
     const command = [...enter, ...prefix, 'sh', '-ec', `cd; ${clock} ${script}`];
     return new Subprocess(command, { ...options, env: { ...env, ...own, ...this.env } });
   }

@@ -29,7 +29,15 @@ export type Fact =
       readonly server: string;
     }
   | { readonly kind: 'shop-opened'; readonly orders: readonly string[]; readonly integrity: string }
-  | { readonly kind: 'shop-runs'; readonly instance: string };
+  | { readonly kind: 'shop-runs'; readonly instance: string }
+  /** A request of any kind that has ended, with `error` if it has failed. */
+  | {
+      readonly kind: 'request';
+      readonly name: string;
+      readonly tookMs: number;
+      readonly error: string | null;
+    }
+  | { readonly kind: 'store-request'; readonly method: string };
 
 export type Entry = Fact & {
   readonly atMs: number;

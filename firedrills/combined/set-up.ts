@@ -10,8 +10,16 @@ import { exitWithParent } from '../support/run-inside.ts';
 import { Lan, portCount, productionSubnet } from './lan.ts';
 import { type Packages, Site } from './site.ts';
 
-/** `name` is the version of a release or a file from `npm pack`. Without it, this repository is packed. */
-export async function installPackages(scratch: Scratch, name: string | null): Promise<Packages> {
+/**
+ * `name` is the version of a release or a file from `npm pack`. Without it, this repository is packed.
+ * The other package is the latest release. For a release it is this repository, or with
+ * `isOtherEarlier` the release before.
+ */
+export async function installPackages(
+  scratch: Scratch,
+  name: string | null,
+  { isOtherEarlier = false } = {},
+): Promise<Packages> {
   const [tested, other] = [join(scratch.folder, 'tested'), join(scratch.folder, 'other')];
   const installOwn = async (directory: string): Promise<string> => {
     mkdirSync(directory);
@@ -24,8 +32,13 @@ export async function installPackages(scratch: Scratch, name: string | null): Pr
     return installArchive(top, directory, join(directory, readdirSync(directory)[0] ?? ''));
   };
   const release = releases.find(({ version }) => version === name);
-  if (release !== undefined)
-    return { tested: installRelease(top, tested, release), other: await installOwn(other) };
+  if (release !== undefined) {
+    const earlier = releases[releases.indexOf(release) - 1] ?? release;
+    return {
+      tested: installRelease(top, tested, release),
+      other: isOtherEarlier ? installRelease(top, other, earlier) : await installOwn(other),
+    };
+  }
   if (name !== null && !(name.endsWith('.tgz') && existsSync(name)))
     throw new UsageError(
       `--package ${name}: must be one of ${releases.map(({ version }) => version).join(', ')}, or a .tgz file from "npm pack"`,

@@ -17,8 +17,8 @@ export type Packages = { readonly tested: string; readonly other: string };
 const addedOptions = 'member-timeout: 25s\nrestore-wait: 20s\nquota: 16M\nweb: false\n';
 const permissions = {
   app: '--write /app --write /ctl/keys/number --write /ctl/keys/short',
-  web: '--write /service/web',
-  payroll: '--write /service/payroll',
+  web: '--write /service/web --write /run/web',
+  payroll: '--write /service/payroll --write /run/payroll',
   shop: '--write /service/shop --write /run/shop',
   gateway: '--read /service --read /route',
 };
