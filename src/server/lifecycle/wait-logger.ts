@@ -26,6 +26,13 @@ export class WaitLogger {
     this.#logger = logger;
   }
 
+  /** Ends the wait, so that the next one does not count as its continuation. */
+  reset(): void {
+    this.#neededOperator = false;
+    this.#loggedAtMs = Number.NEGATIVE_INFINITY;
+    this.#intervalMs = logIntervalMsMin;
+  }
+
   /** `needsOperator` is true if the wait cannot end without operator action. */
   report(reason: string, needsOperator: boolean): void {
     const nowMs = this.#clock.now();

@@ -11,3 +11,14 @@ test('logs the reason for a long wait as an error', () => {
   }
   expect(errors).toEqual(['15 s', '31 s']);
 });
+
+test('short waits do not add up to a long one', () => {
+  const [clock, errors] = [new FakeClock(), []];
+  const logger = new WaitLogger(clock, { info: () => {}, error: ({ why }) => errors.push(why) });
+  for (let day = 0; day < 10; day++) {
+    logger.report('for a source', false);
+    logger.reset();
+    clock.pass(86_400_000);
+  }
+  expect(errors).toEqual([]);
+});

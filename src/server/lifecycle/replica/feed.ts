@@ -293,6 +293,7 @@ export class ReplicaFeed implements PeerLinks {
         () => this.#durableIndex >= from.index && !this.#deps.node().status().isLogFull,
       );
       throwIfReplicaFull(this.#deps.node());
+      if (response.leader !== null) this.#waitLogger.reset();
       // The source responds within `replicaPollMs`. A later response was delayed, for example by a
       // system suspend, so its data may be older than its arrival time suggests.
       const freshAtMs = Math.min(atMs, requestedMs + limits.replicaPollMs);
