@@ -11,3 +11,11 @@ test('a supervised run passes, and is identical for the same seed', async () => 
   expect(first.happened.starts).toBeGreaterThan(1);
   expect(again).toEqual(first);
 });
+
+test('a standby does not report as saved a start that its disk image has continued without --keep', async () => {
+  const lines = [];
+  const run = new SupervisedRun(5809, { listener: (line) => lines.push(line) });
+  await drive(run);
+  expect(run.outcome().violation).toBe(null);
+  expect(lines.join('\n')).toContain('C shop ran last on A, without --keep or --save');
+});

@@ -53,6 +53,10 @@ export class PreviousOptions {
     return this.#stored.unkept;
   }
 
+  get ranWithout(): boolean {
+    return this.#stored.ranWithout;
+  }
+
   recordUnkept(unkept: string): Promise<void> {
     return this.#write({ ...this.#stored, ranWithout: true, unkept });
   }

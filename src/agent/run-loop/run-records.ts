@@ -286,6 +286,8 @@ export class RunRecords {
 
   /** The machine of a start must also be able to report that its directory has gone. */
   #mayUpdate(run: LastRun): boolean {
+    // A disk image of this machine has continued that start, and its changes are not saved here.
+    if (run.stores?.length === 0 && !this.#previous.ranWithout) return false;
     return run.boot === this.#deps.boot || this.#isOwn(run);
   }
 
