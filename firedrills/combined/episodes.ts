@@ -264,7 +264,9 @@ export class Player {
       site.wasEmptied ||
       episode.some((fault) => hasTrait(fault, 'rewinds') || fault.name === 'store-rolled-back');
     const writes = recent.filter(({ isStaging, kind }) => kind === 'write' && !isStaging);
-    const duringFaults = writes.find(({ atMs }) => atMs > faultsEndMs - faultMs / 2);
+    const duringFaults = writes.find(
+      ({ atMs }) => atMs > faultsEndMs - faultMs / 2 && atMs < faultsEndMs,
+    );
     for (const write of [writes.at(-1), hasNewHistory ? undefined : duringFaults])
       if (write !== undefined) await this.#readBackupAt(write.atMs, recent, present);
   }
@@ -275,7 +277,9 @@ export class Player {
     present: ReadonlySet<string>,
   ): Promise<void> {
     const time = new Date(Date.now() - (sharedMs() - atMs)).toISOString();
-    const get = `doozer backup get --at ${time} ${this.#site.store} '/app/writes/*'`;
+    // The command fails for a time before the first write, which is an empty result here.
+    const get = `doozer backup get --at ${time} ${this.#site.store} '/app/writes/*' 2>errors ||
+      grep -q '^no file matched' errors || { cat errors >&2; false; }`;
     this.#findings.push(
       ...(await this.#site.insist(get, { isLogged: false }).then(
         (output) => checkBackupAt(atMs, entries, present, parseWrites(output)),
