@@ -221,7 +221,7 @@ const remedies: readonly Remedy[] = [
 
 /** Advice to wait, or to repair a machine or its network, which the end of each fault does. */
 const passive =
-  /^(wait|retry|an election|start the (missing voters|other seeds)|do not stop|use another node|free up space|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ (wait|check again|`timedatectl))/;
+  /^(wait|retry|an election|start the (missing voters|other seeds)|do not stop|use another node|free up space|find the largest|check (the|each) (node's|disk|firewall)|at \S+ (wait|check again|`timedatectl))/;
 
 export class Operator {
   /** The advice that matched no remedy. */

@@ -419,7 +419,7 @@ function adviceForMember(one: MemberStatus, view: ClusterView): string {
   const rejection = adviseOnRejection(address, reason);
   if (rejection !== null) return rejection;
   if (isResponsive(one, view)) {
-    return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
+    return 'retry, because it may be stopping; if this persists, it reaches the leader but is unreachable from here: on its machine, check the firewall and `ip address`';
   }
   const restart = formatRestartAdvice(getAdvice(view.program), address);
   const kick = part === 'leader' || part === 'voter' ? null : adviseKick(one, view);

@@ -244,9 +244,9 @@ test('status explains why a node does not respond and how to bring it back', () 
   expect(problems).toMatchObject([
     { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
   ]);
-  // The leader still hears from the node, so it is running.
+  // The leader has just heard from the node, so it is running or has only just stopped.
   const heard = summariseCluster(createSurvey(health(0), health(1), 'network is unreachable'));
-  expect(heard.problems[0]?.next).toContain('is unreachable from here');
+  expect(heard.problems[0]?.next).toMatch(/^retry, .*is unreachable from here/);
 });
 
 test('status does not advise restarting a node that is loading its data', () => {
