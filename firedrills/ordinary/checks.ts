@@ -61,7 +61,8 @@ const allowedAdvice: readonly Exception[] = [
   },
   {
     steps: [...nodeSteps, 'snapshot-volumes'],
-    pattern: / -> (wait|retry|do not stop another node|use another node)/,
+    pattern:
+      / -> (at SERVICED: )?(wait|retry|check again|do not stop another node|use another node)/,
   },
   { steps: shopSteps, pattern: /^route-unserved: the route shop\.example\/ / },
   { steps: ['retire-service'], pattern: /^route-unserved: the route sale\.example\/ / },
