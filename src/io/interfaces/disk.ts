@@ -38,6 +38,7 @@ export type DiskFile = ReadableFile & {
   readonly close: () => Promise<void>;
 };
 
+/** How `Disk.open` opens a file. */
 export type OpenMode = 'create' | 'write' | 'read' | 'poll';
 
 /** A part of a file to read. */
