@@ -107,7 +107,7 @@ function isAlarming(line: string): boolean {
 export const findFalseAlarms = (step: StepName, lines: readonly string[]): string[] =>
   rejectAllowed(allowedLines, step, lines.filter(isAlarming));
 
-/** Writes SERVICED for the addresses of the nodes that the operator is restarting. */
+/** Writes SERVICED for the addresses of the nodes that the operator is working on. */
 export function listAdvice(status: Status | null, serviced: readonly string[] = []): string[] {
   if (status === null) return ['no node responds'];
   return [...status.problems, ...(status.warnings ?? [])].map(({ cause, name, next }) =>

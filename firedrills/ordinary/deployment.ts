@@ -31,7 +31,7 @@ export class Deployment {
   readonly advice: string[] = [];
   /** When the status was last read, or infinity while it is being read. */
   statusReadMs = 0;
-  /** The machine whose node the operator is restarting. */
+  /** The machine that the operator is restarting, removing or freezing. */
   servicedNode: Host | null = null;
   /** Called before a machine's release changes, while its programs are stopped. */
   onUpgrade: () => void = () => {};

@@ -246,11 +246,13 @@ export const steps = {
   'snapshot-volumes': async (deployment) => {
     const { holder } = await deployment.findShops();
     for (const host of [...(await deployment.listServers()), holder]) {
+      deployment.servicedNode = host;
       const thaw = await host.freezeDisk();
       await pause(snapshotMs);
       await thaw();
       await deployment.waitUntilHealthy();
     }
+    deployment.servicedNode = null;
   },
 
   'change-document': async (deployment) => {
