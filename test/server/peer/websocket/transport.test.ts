@@ -245,7 +245,7 @@ describe('links', () => {
       ...realClock,
       after: (ms: number, then: () => void) => {
         // The heartbeat and hello timers use the longer delays configured below.
-        if (ms >= 5000) return realClock.after(ms, then);
+        if (ms > 2 * limits.peerRedialMsMax) return realClock.after(ms, then);
         delays.push(ms);
         return realClock.after(0, then);
       },
