@@ -9,6 +9,11 @@ import { createTestRun, isRunning, kill, until } from './runs.ts';
 
 const sleeper = ['sleep', '1000'];
 
+/** Stops them all first, because a survivor would replace the others. */
+function killAtOnce(pids) {
+  for (const signal of ['SIGSTOP', 'SIGKILL'] as const) for (const pid of pids) kill(pid, signal);
+}
+
 describe('a supervised program', () => {
   it('is restarted when it dies, and survives the death of its supervisor or watchdog', async () => {
     const run = createTestRun();
@@ -51,8 +56,7 @@ describe('a supervised program', () => {
     run.start(sleeper);
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
     const pid = run.pid();
-    for (const supervisor of run.now()?.keepers ?? []) kill(supervisor, 'SIGSTOP');
-    for (const supervisor of run.now()?.keepers ?? []) kill(supervisor, 'SIGKILL');
+    killAtOnce(run.now()?.keepers ?? []);
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(run.pid()).toBe(pid);
     const { said } = run.start(sleeper);
@@ -71,13 +75,13 @@ describe('a supervised program', () => {
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
     const first = run.pid();
     const shell = readProcess(first)?.parent ?? 0;
-    for (const one of [...(run.now()?.keepers ?? []), shell]) kill(one, 'SIGKILL');
+    killAtOnce([...(run.now()?.keepers ?? []), shell]);
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect([isRunning(first), run.pid()]).toEqual([true, first]);
     run.start(hidden);
     await until(() => ![0, first].includes(run.pid()), 'a new program');
     expect(isRunning(first)).toBe(false);
-    for (const one of run.now()?.keepers ?? []) kill(one, 'SIGKILL');
+    killAtOnce(run.now()?.keepers ?? []);
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(await sendOrder(run.folder, 'stop', { graceMs: 0, stopMs: 90_000 })).toBe(null);
     expect(run.now()).toMatchObject({ program: null, record: { state: 'ended' } });
