@@ -1,17 +1,6 @@
 // Decides which requests, log lines and advice of a step are false, and lists the exceptions.
 import type { StepName } from './steps.ts';
 
-type Problem = { readonly name: string; readonly cause: string; readonly next: string };
-
-/** The fields of `doozer status --json` that the drill reads. */
-export type Status = {
-  readonly verdict: string;
-  readonly problems: readonly Problem[];
-  readonly warnings?: readonly Problem[];
-  readonly members: readonly { address: string; part: string; slot: string | null }[];
-  readonly replicas: readonly unknown[];
-};
-
 export type Request = {
   readonly name: string;
   readonly tookMs: number;
@@ -106,16 +95,6 @@ function isAlarming(line: string): boolean {
 
 export const findFalseAlarms = (step: StepName, lines: readonly string[]): string[] =>
   rejectAllowed(allowedLines, step, lines.filter(isAlarming));
-
-/** Writes SERVICED for the addresses of the nodes that the operator is working on. */
-export function listAdvice(status: Status | null, serviced: readonly string[] = []): string[] {
-  if (status === null) return ['no node responds'];
-  return [...status.problems, ...(status.warnings ?? [])].map(({ cause, name, next }) =>
-    `${name}: ${cause} -> ${next}`.replace(/[\d.]+:8046/g, (address) =>
-      serviced.includes(address) ? 'SERVICED' : address,
-    ),
-  );
-}
 
 export const findWrongAdvice = (step: StepName, advice: readonly string[]): string[] =>
   rejectAllowed(allowedAdvice, step, advice);

@@ -8,7 +8,7 @@ import type { Site } from '../combined/site.ts';
 import { Authority } from '../support/authority.ts';
 import type { Scratch } from '../support/processes.ts';
 import { pause, poll } from '../support/wait.ts';
-import { listAdvice, type Status } from './checks.ts';
+import { listAdvice, type Status } from './status.ts';
 import { Visitors } from './visitors.ts';
 
 const locate = (file: string): string =>

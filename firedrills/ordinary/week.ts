@@ -10,11 +10,11 @@ import {
   findFalseAlarms,
   findLongPause,
   findWrongAdvice,
-  listAdvice,
   measurePauseMs,
 } from './checks.ts';
 import type { Deployment } from './deployment.ts';
 import type { StepFigures } from './figures.ts';
+import { listAdvice } from './status.ts';
 import { type StepName, steps } from './steps.ts';
 
 const statusIntervalMs = 3000;

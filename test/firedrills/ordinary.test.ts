@@ -3,8 +3,8 @@ import {
   findFailures,
   findFalseAlarms,
   findWrongAdvice,
-  listAdvice,
 } from '../../firedrills/ordinary/checks.ts';
+import { listAdvice } from '../../firedrills/ordinary/status.ts';
 
 test('an error, or an alarming word in plain text, is a false alarm', () => {
   const alarms = ['server1: {"level":"error","msg":"alarm"}', 'web1: doozer: web is failing: x'];
