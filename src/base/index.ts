@@ -84,7 +84,6 @@ export { showFileName } from './file-name.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
 export { isLocalHostName, isLoopback } from './hosts.ts';
-export { alignDelay, repeat } from './housekeeping.ts';
 export type {
   BootNumber,
   Brand,

@@ -4,7 +4,6 @@ import {
   limits,
   type NodeId,
   parseNodeId,
-  repeat,
   utf8,
 } from '../../base/index.ts';
 import {
@@ -23,6 +22,7 @@ import {
   type TreeState,
   type UnfilteredView,
 } from '../../core/tree/index.ts';
+import { repeat } from '../../io/async/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { defaultTiming, type NodeHandle, type NodeStatus } from '../node/index.ts';
 import { decideMembershipStep, removeUnresponsiveLearner } from './policy.ts';

@@ -1,6 +1,7 @@
-import { isVoter, noLease, repeat, sameBytes, utf8 } from '../../base/index.ts';
+import { isVoter, noLease, sameBytes, utf8 } from '../../base/index.ts';
 import { awaitsSeedsName, nameServiceFile, nodeFile } from '../../core/paths/index.ts';
 import { type Command, fileAt } from '../../core/tree/index.ts';
+import { repeat } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NodeHandle, NodeQuotas, NodeStatus } from '../node/index.ts';
 

@@ -1,7 +1,8 @@
 // Chooses the address of a node that listens on a wildcard without --advertise, and chooses again
 // whenever the machine's addresses change.
 import { isIPv4 } from 'node:net';
-import { errorMessage, limits, repeat } from '../../base/index.ts';
+import { errorMessage, limits } from '../../base/index.ts';
+import { repeat } from '../../io/async/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import {
   formatHostPort,

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
-import { getAdvice, repeat, type ServerProgram } from '../../base/index.ts';
+import { getAdvice, type ServerProgram } from '../../base/index.ts';
 import { Alarms } from '../../core/health/index.ts';
+import { repeat } from '../../io/async/index.ts';
 import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
 import {
   countFullCollections,

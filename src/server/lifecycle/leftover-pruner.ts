@@ -1,4 +1,5 @@
-import { ClusterError, type Lineage, limits, repeat } from '../../base/index.ts';
+import { ClusterError, type Lineage, limits } from '../../base/index.ts';
+import { repeat } from '../../io/async/index.ts';
 import type { Clock, Logger, LogStore, Timer } from '../../io/interfaces/index.ts';
 import type { NodeHandle } from '../node/index.ts';
 

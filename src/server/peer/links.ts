@@ -1,5 +1,6 @@
 import type { NodeId, Prng } from '../../base/index.ts';
-import { assert, limits, noBytes, repeat } from '../../base/index.ts';
+import { assert, limits, noBytes } from '../../base/index.ts';
+import { repeat } from '../../io/async/index.ts';
 import type { Clock, Logger, PeerEvents, PeerLinks, Timer } from '../../io/interfaces/index.ts';
 import type { PeerFrame, PeerHello } from '../../protocol/index.ts';
 import {

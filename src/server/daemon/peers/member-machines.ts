@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { isLoopback, repeat, unmapIpv4Address } from '../../../base/index.ts';
+import { isLoopback, unmapIpv4Address } from '../../../base/index.ts';
+import { repeat } from '../../../io/async/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import { getAddressHost, stripHostBrackets } from '../../../io/system/index.ts';
 

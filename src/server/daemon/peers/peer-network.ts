@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { repeat } from '../../../base/index.ts';
 import { listPeerAddresses } from '../../../core/roster/index.ts';
+import { repeat } from '../../../io/async/index.ts';
 import type { Logger, Timer } from '../../../io/interfaces/index.ts';
 import { systemClock } from '../../../io/system/index.ts';
 import {

@@ -1,4 +1,4 @@
-import { alignDelay } from '../../../base/index.ts';
+import { alignDelay } from '../../../io/async/index.ts';
 import type { Node } from '../../node/index.ts';
 import { queryCluster } from '../query.ts';
 import { configuredAddresses, type InstanceDeps } from '../types.ts';

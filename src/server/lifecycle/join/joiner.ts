@@ -1,4 +1,5 @@
-import { alignDelay, isVoter, type Lineage } from '../../../base/index.ts';
+import { isVoter, type Lineage } from '../../../base/index.ts';
+import { alignDelay } from '../../../io/async/index.ts';
 import type { SeedReport } from '../../../protocol/native/index.ts';
 import type { Node } from '../../node/index.ts';
 import { discoverByBootCluster } from '../bootstrap/boot-cluster.ts';

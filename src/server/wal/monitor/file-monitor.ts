@@ -1,4 +1,5 @@
-import { isDiskFull, limits, repeat } from '../../../base/index.ts';
+import { isDiskFull, limits } from '../../../base/index.ts';
+import { repeat } from '../../../io/async/index.ts';
 import type { Clock, DiskLock, Logger, Timer } from '../../../io/interfaces/index.ts';
 import { isFileMissing } from '../files.ts';
 import type { Damage } from '../recovery/corrupt.ts';

@@ -1,12 +1,6 @@
-import {
-  type Advice,
-  anyIndex,
-  getAdvice,
-  isMismatch,
-  limits,
-  repeat,
-} from '../../../../base/index.ts';
+import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../../base/index.ts';
 import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
+import { repeat } from '../../../../io/async/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import type { AlarmDetails } from './alarm-details.ts';

@@ -1,7 +1,7 @@
 // @slow
 import { afterEach, expect, test } from 'vitest';
-import { until } from '../../support/until.ts';
-import { captureLog, TestNodes } from './support/test-nodes.ts';
+import { until } from '../../../support/until.ts';
+import { captureLog, TestNodes } from '../support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());

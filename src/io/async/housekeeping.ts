@@ -1,11 +1,5 @@
 // Periodic work shares one schedule, because wake-ups are most of an idle process's CPU time.
-
-type Cancellable = { readonly cancel: () => void };
-
-type TimerSource = {
-  readonly now: () => number;
-  readonly after: (ms: number, then: () => void) => Cancellable;
-};
+import type { Clock, Timer } from '../interfaces/index.ts';
 
 /** Tasks run at the multiples of this time on their clock, unless their interval is shorter. */
 const stepMs = 500;
@@ -13,7 +7,7 @@ const stepMs = 500;
 const earlyMsMax = 2;
 
 /** Shortens a delay so that it ends at a step of the schedule. */
-export function alignDelay(clock: Pick<TimerSource, 'now'>, ms: number): number {
+export function alignDelay(clock: Clock, ms: number): number {
   if (ms < stepMs) return ms;
   return Math.ceil(ms + earlyMsMax - ((clock.now() + ms + earlyMsMax) % stepMs));
 }
@@ -23,11 +17,11 @@ export function alignDelay(clock: Pick<TimerSource, 'now'>, ms: number): number 
  * starts when that resolves. It must not reject.
  */
 export function repeat(
-  clock: TimerSource,
+  clock: Clock,
   intervalMs: number | (() => number),
   task: () => unknown,
-): Cancellable {
-  let timer: Cancellable | undefined;
+): Timer {
+  let timer: Timer | undefined;
   let isCancelled = false;
   const schedule = (): void => {
     if (isCancelled) return;

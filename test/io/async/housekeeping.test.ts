@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { repeat } from '../../src/base/index.ts';
-import { FakeClock } from '../support/fake-clock.ts';
+import { repeat } from '../../../src/io/async/index.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 
 test('tasks that start at different times run at the same times, and never later than their interval', async () => {
   const clock = new FakeClock();
