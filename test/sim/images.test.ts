@@ -9,3 +9,11 @@ test('machines that return to their snapshots repeat no key, and report the trut
   await drive(run);
   expect(run.outcome()).toMatchObject({ violation: null, happened: { 'images.snapshots': 1 } });
 });
+
+test('a leader reports the truth after a rollback of the store has erased its objection', async () => {
+  const lines = [];
+  const run = new ImageRun(7022, { listener: (line) => lines.push(line) });
+  await drive(run);
+  expect(lines.join('\n')).toMatch(/A1 error objected.*the store returns/s);
+  expect(run.outcome().violation).toBe(null);
+});

@@ -66,7 +66,7 @@ export class Copier {
   #log: EpochLog | null = null;
   #isLeader = false;
   #nextPeerCheckAtMs = 0;
-  #nextNoteCheckAtMs = 0;
+  #nextClaimCheckAtMs = 0;
   #storedIndexAtLastListing = -1;
   /** When the pending read of the store's marker started. */
   #markerRequestedAtMs = Number.POSITIVE_INFINITY;
@@ -287,7 +287,7 @@ export class Copier {
   async #runRound(): Promise<number> {
     this.#compareAgainAfterNewFork();
     try {
-      await this.#checkOpenNote();
+      await this.#checkSettledClaims();
       const pauseMs = await this.#runPhase(this.#interruptAnyWaitController.signal);
       this.#apply({ kind: 'roundSucceeded' });
       return pauseMs;
@@ -321,11 +321,11 @@ export class Copier {
     return this.#copy(end, signal);
   }
 
-  async #checkOpenNote(): Promise<void> {
+  async #checkSettledClaims(): Promise<void> {
     const nowMs = this.#deps.clock.now();
-    if (nowMs < this.#nextNoteCheckAtMs) return;
-    this.#nextNoteCheckAtMs = nowMs + limits.backupStandbyPollMs;
-    if (await this.#log?.history.forgetLostNote()) this.#apply({ kind: 'storeDoubted' });
+    if (nowMs < this.#nextClaimCheckAtMs) return;
+    this.#nextClaimCheckAtMs = nowMs + limits.backupStandbyPollMs;
+    if (await this.#log?.history.forgetLostClaims()) this.#apply({ kind: 'storeDoubted' });
   }
 
   #compareAgainAfterNewFork(): void {

@@ -2,7 +2,7 @@
 import { ClusterError, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Continuation } from '../../../protocol/index.ts';
-import type { BackupStore } from '../catalogue.ts';
+import { type BackupStore, readEpochState } from '../catalogue.ts';
 import { noHash } from '../entries.ts';
 import { addNote, type SettledEpochs } from '../epochs.ts';
 import { claimName } from '../names.ts';
@@ -80,13 +80,16 @@ export class StoredHistory {
     Object.assign(this.settledEpochs, { throughEpoch: this.#deps.lineage.epoch, openNote: null });
   }
 
-  /** Returns true, and forgets the claims, if a rollback of the store has taken back the open note. */
-  async forgetLostNote(): Promise<boolean> {
+  /** Returns true, and forgets the claims, if a rollback of the store has taken back the last settled one. */
+  async forgetLostClaims(): Promise<boolean> {
     const { throughEpoch: epoch, openNote } = this.settledEpochs;
     const { lineage, store } = this.#deps;
-    if (openNote === null || epoch === lineage.epoch) return false;
-    // The outcome is no evidence, because a member may have written it again after the rollback.
-    if ((await store.read(claimName(lineage.clusterId, epoch))) !== null) return false;
+    if (epoch === lineage.epoch) return false;
+    // The refused claimant may have taken that number again.
+    const isAbandoned = (await readEpochState(this.#deps, { ...lineage, epoch })) === 'given up';
+    // The outcome does not prove a note, because a member may have written it again after the rollback.
+    const hasNote = async () => (await store.read(claimName(lineage.clusterId, epoch))) !== null;
+    if (isAbandoned && (openNote === null || (await hasNote()))) return false;
     this.forgetClaims();
     return true;
   }
