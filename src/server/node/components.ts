@@ -164,7 +164,10 @@ export class Components implements CommonDeps {
     const { tickMs, electionTimeoutTicks } = this.timing;
     this.liveness = new PeerLiveness(clock.now(), tickMs);
     this.peers = new Peers(this.id, links, 2 * electionTimeoutTicks * tickMs);
-    this.outbox = new Outbox(links, (to) => this.digestExchange.takeMessageFor(to));
+    this.outbox = new Outbox(
+      links,
+      (to) => this.backupRelay.takeMessageFor(to) ?? this.digestExchange.takeMessageFor(to),
+    );
     const store =
       deps.bootHistoryStore ?? createMemoryStartsStore(bootNumber, encodeBase32(random.bytes(10)));
     this.rollbackDetector = new RollbackDetector(

@@ -120,8 +120,9 @@ export class Loop {
 
   /** Called when a link to `peer` closes, or when dialling fails and no other link exists. */
   onLinkClosed(peer: NodeId): void {
-    const { links, rollbackDetector, writes } = this.#components;
+    const { backupRelay, links, rollbackDetector, writes } = this.#components;
     if (links.getProtocolVersion(peer) === null) rollbackDetector.onPeerDisconnected(peer);
+    backupRelay.onLinkClosed(peer);
     writes.onLinkClosed(peer);
     this.queueRaftInput({ kind: 'linkClosed', peer });
   }

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
-import { Cluster } from '../../support/cluster.ts';
+import { Cluster, idOf } from '../../support/cluster.ts';
 
 /**
  * A is the leader and uploads the backup, B is on standby for the backup, and C was started without
@@ -182,6 +182,20 @@ test.each(['A', 'B', 'C'])(
     const later = await take(letter, 1);
     await store();
     expect(later.value).toMatchObject({ first: 1 });
+  },
+);
+
+test.each(['A', 'B'])(
+  'K3: a follower that was cut off while %s reported a conflict issues no key when it reconnects',
+  async (reporter) => {
+    const { cluster, take } = await storedSpace();
+    cluster.isolate('C');
+    cluster.node(reporter).onCopierReport(null, true);
+    const taken = await take('C', 1);
+    cluster.board.heal();
+    cluster.board.close(idOf('A'), idOf('C'));
+    await cluster.until(() => taken.calls > 0, 'the request ends');
+    expect(taken.error).toMatchObject({ code: 'ERR_STORE_REFUSED' });
   },
 );
 

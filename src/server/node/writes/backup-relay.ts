@@ -1,4 +1,4 @@
-import { limits, sameLineage } from '../../../base/index.ts';
+import { limits, type NodeId, sameLineage } from '../../../base/index.ts';
 import type { TreeState } from '../../../core/tree/index.ts';
 import type { BackupProgress, NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
@@ -29,6 +29,8 @@ const peerVersions = { backup: 5, backupConflict: 10 } as const;
  */
 export class BackupRelay {
   readonly #deps: BackupRelayDeps;
+  /** The peers that this leader has told of a conflict since their link last closed. */
+  readonly #warnedPeers = new Set<NodeId>();
   #peerCopierSeenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: BackupRelayDeps) {
@@ -71,6 +73,22 @@ export class BackupRelay {
     if (isUrgent) backupCopier?.requestUpload();
   }
 
+  /**
+   * Returns the message that must accompany the leader's first frame on a new link. A follower that
+   * was cut off has missed the reports of a conflict, and would issue keys until the next one.
+   */
+  takeMessageFor(peer: NodeId): NodeMessage | null {
+    const { keyGuard, raft } = this.#deps;
+    if (raft.role !== 'leader' || !keyGuard.hasConflict) return null;
+    if (this.#warnedPeers.has(peer) || !this.#canReceive(peer, 'backupConflict')) return null;
+    this.#warnedPeers.add(peer);
+    return { kind: 'backupConflict', term: raft.term };
+  }
+
+  onLinkClosed(peer: NodeId): void {
+    this.#warnedPeers.delete(peer);
+  }
+
   requestUpload(): void {
     if (!this.hasBackup) return;
     this.#deps.backupCopier?.requestUpload();
@@ -90,12 +108,14 @@ export class BackupRelay {
   }
 
   #send(message: Extract<NodeMessage, { readonly kind: keyof typeof peerVersions }>): void {
-    const { links, outbox, owner, peers, rollbackDetector } = this.#deps;
+    const { outbox, owner, peers, rollbackDetector } = this.#deps;
     if (!rollbackDetector.mayParticipate) return;
-    for (const peer of peers.ids()) {
-      if ((links.getProtocolVersion(peer) ?? 0) >= peerVersions[message.kind])
-        outbox.add(peer, message);
-    }
+    for (const peer of peers.ids())
+      if (this.#canReceive(peer, message.kind)) outbox.add(peer, message);
     owner.wakeLoop();
+  }
+
+  #canReceive(peer: NodeId, kind: keyof typeof peerVersions): boolean {
+    return (this.#deps.links.getProtocolVersion(peer) ?? 0) >= peerVersions[kind];
   }
 }

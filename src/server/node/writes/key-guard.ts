@@ -108,6 +108,10 @@ export class KeyGuard {
     return { space, isExhausted: nextKey >= safeKeyCeiling };
   }
 
+  get hasConflict(): boolean {
+    return this.#trust.hasConflict;
+  }
+
   get #backupStalledMs(): number {
     return this.#awaitingBackupSinceMs === null
       ? 0
