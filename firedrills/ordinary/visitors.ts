@@ -42,7 +42,9 @@ export class Visitors {
   readonly serials = new Map<string, string>();
   readonly readyGateways = new Set<string>();
   readonly #ca: Buffer;
+  #removedGateway: string | null = null;
   readonly #stops: (() => Promise<unknown>)[] = [];
+  readonly #open = new Set<{ readonly startMs: number }>();
   #count = 0;
 
   constructor(gateways: readonly string[], caFile: string) {
@@ -55,8 +57,21 @@ export class Visitors {
           ([response]) => (response as IncomingMessage).resume().statusCode,
           () => null,
         );
-        this.readyGateways[status === 200 ? 'add' : 'delete'](address);
+        const isReady = status === 200 && address !== this.#removedGateway;
+        this.readyGateways[isReady ? 'add' : 'delete'](address);
       });
+  }
+
+  /** Takes a gateway out of the load balancer while `work` runs. */
+  async withoutGateway(address: string, work: () => Promise<void>): Promise<void> {
+    this.#removedGateway = address;
+    this.readyGateways.delete(address);
+    const sinceMs = sharedMs();
+    await poll('the open requests', () =>
+      [...this.#open].every(({ startMs }) => startMs > sinceMs),
+    );
+    await work();
+    this.#removedGateway = null;
   }
 
   /** Sends requests until the returned function is called, which waits for the open ones. */
@@ -140,10 +155,13 @@ export class Visitors {
 
   async #visit(name: string, send: () => Promise<string>): Promise<void> {
     const startMs = sharedMs();
+    const visit = { startMs };
+    this.#open.add(visit);
     const result = await send().then(
       (body) => ({ body, error: null }),
       (error: unknown) => ({ body: '', error: errorMessage(error) }),
     );
+    this.#open.delete(visit);
     this.visits.push({ name, startMs, tookMs: sharedMs() - startMs, ...result });
   }
 
