@@ -4,6 +4,7 @@ import {
   type Lineage,
   limits,
   type Membership,
+  majority,
   type NodeId,
 } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
@@ -345,7 +346,8 @@ export class NodeInstance {
   async #startMemberTasks(votersAtStart: readonly NodeId[]): Promise<void> {
     const { options, logger } = this.#deps;
     const { missingVoterCount } = this.#node.status();
-    if (missingVoterCount > 0) {
+    // A restarted node may not have applied the promotions in its log yet.
+    if (missingVoterCount > 0 && votersAtStart.length < majority(countSeeds(options))) {
       logger.info(
         { missingVoters: missingVoterCount },
         'accepting no writes until a majority of the seeds are voters',
