@@ -31,7 +31,7 @@ export async function changeAccess(context: AccessContext, text: string): Promis
   const secrets = before?.secrets ?? recoverSecrets(file.body);
   if (secrets === null) {
     throw new CliError(
-      `Error: cannot read the secrets in ${path}; run "doozer access remove ${name}", then add the client again`,
+      `Error: cannot read the secrets in ${path}; run "doozer access remove ${name}", then add the account again`,
     );
   }
   const limits = before === null ? recoverLimits(file.body) : before.limits;

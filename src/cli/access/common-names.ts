@@ -21,7 +21,7 @@ export function chooseCommonNames(
     const shared = [name, ...commonNames].find((each) => taken.includes(each));
     if (shared !== undefined)
       throw new CliError(
-        `Error: the common name "${shared}" already identifies ${other.name}; change that client first`,
+        `Error: the common name "${shared}" already identifies ${other.name}; change that account first`,
         status.mismatch,
       );
   }

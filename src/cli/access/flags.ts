@@ -8,9 +8,9 @@ import { forceFlag } from '../arguments/shared-flags.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 const limitDescriptions: Readonly<Record<AccountLimitName, string>> = {
-  connections: 'the connections that the client may have on each node',
-  watches: 'the watches and waits that the client may have on each node',
-  leases: 'the leases that the client may have in the cluster',
+  connections: 'the connections that the account may have on each node',
+  watches: 'the watches and waits that the account may have on each node',
+  leases: 'the leases that the account may have in the cluster',
   writesPerSecond: 'the writes per second that each node accepts from the client',
 };
 
@@ -25,20 +25,20 @@ export const accessFlags = [
     name: 'read',
     valuePlaceholder: 'glob',
     isRepeatable: true,
-    description: 'a pattern that the client may read; may be repeated',
+    description: 'a pattern that the account may read; may be repeated',
   },
   {
     name: 'write',
     valuePlaceholder: 'glob',
     isRepeatable: true,
-    description: 'a pattern that the client may read and write; may be repeated',
+    description: 'a pattern that the account may read and write; may be repeated',
   },
   {
     name: 'common-name',
     valuePlaceholder: 'name',
     isRepeatable: true,
     description:
-      'the common name of a certificate that identifies the client in the etcd API; may be repeated',
+      'the common name of a certificate that identifies the account in the etcd API; may be repeated',
   },
   {
     name: 'uri',

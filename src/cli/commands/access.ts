@@ -51,25 +51,25 @@ export const access = defineCommand({
     '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | limit NAME | evict NAME | ca]',
   choicesByArgument: { action: actionNames },
   flags: accessFlags,
-  summary: 'manage client secrets and permissions',
-  help: `Without an action, lists the clients that have their own secret, their permissions, and when and from where each was
+  summary: 'manage accounts, with their secrets and permissions',
+  help: `Without an action, lists the accounts, their permissions, and when and from where each was
 last seen (to within ten minutes). Write permission implies read permission. All actions but ca need the read-write secret.
 The list also has etcd's users and roles, which etcdctl manages.
 
-  add NAME       creates a secret for a client and prints it, only this once. --read and --write may be repeated.
+  add NAME       creates an account and prints its secret, only this once. --read and --write may be repeated.
                  A path covers the file or the whole directory at that path. Write permission in /ctl cannot be
-                 granted, except for /ctl/keys/SPACE, which lets the client take keys.
-                 Once the first client is added, clients without a secret can no longer read
-  change NAME    replaces the client's permissions with the given --read and --write, and keeps its secret. Also
+                 granted, except for /ctl/keys/SPACE, which lets the account take keys.
+                 Once the first account is added, clients without a secret can no longer read
+  change NAME    replaces the account's permissions with the given --read and --write, and keeps its secret. Also
                  repairs a file in /ctl/access that a manual edit made invalid. --common-name replaces the
-                 client's common names, and an empty value removes them
-  remove NAME    revokes all permissions of the client and closes its connections. Its leases remain until they expire
+                 account's common names, and an empty value removes them
+  remove NAME    revokes all permissions of the account and closes its connections. Its leases remain until they expire
   renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
   drop-old NAME  revokes the old secret. Without --force, this is rejected while a client still uses the old secret
                  or if none has used the new one since
-  limit NAME     sets the client's limits, or prints them if no option is given. "none" removes a limit. Writes
+  limit NAME     sets the account's limits, or prints them if no option is given. "none" removes a limit. Writes
                  above the rate wait; a connection, watch or lease above its limit is refused
-  evict NAME     closes the client's connections on all nodes and ends its leases and sessions, also after remove.
+  evict NAME     closes the account's connections on all nodes and ends its leases and sessions, also after remove.
                  Exit status 1 if the name is unknown, also to the retained history.
                  Its programs lose their locks, although they may not notice at once
   ca             prints the CA certificates of --address or DOOZER_URI as PEM, for programs such as curl and etcdctl
@@ -79,12 +79,12 @@ With --uri, add and renew print a URI with which a program connects and verifies
   DOOZER_URI=$(doozer access add shop --write /shop --uri) node shop.js
   SECRET=$(doozer access add deploy --read '/**' --write '/config/**')
 
-With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client,
+With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each account,
 {"user", "roles", "hasPassword"} for each etcd user, and {"role", "permissions"} for each role;
 add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
 renew {"name", "secret"}; drop-old {"name", "dropped"}; limit {"name", "limits"};
 evict {"name", "connections", "leases", "sessions"}; and ca {"pem"}.
---uri adds "uri". In the list, a client with limits also has "limits".`,
+--uri adds "uri". In the list, an account with limits also has "limits".`,
   run: async (context, [name, ...words]) => {
     if (context.flags.uri && name !== 'add' && name !== 'renew')
       throw new CliError(
@@ -106,7 +106,7 @@ evict {"name", "connections", "leases", "sessions"}; and ca {"pem"}.
     }
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {
-      const line = `doozer: unknown action "${name}"; use ${actionNames.join(', ')}, or omit it to list the clients`;
+      const line = `doozer: unknown action "${name}"; use ${actionNames.join(', ')}, or omit it to list the accounts`;
       throw new CliError(line, status.usage);
     }
     const takesPermissions = action === add || action === changeAccess;
@@ -146,7 +146,7 @@ async function print({ connect, isJson, printNotice, terminal }: CommandContext)
       [...clients.map(clientJson), ...toEtcdAuthJson(auth)].map((one) => jsonLine(one)).join(''),
     );
   else if (tables.length > 0) await terminal.write(tables.join('\n'));
-  else printNotice(`no clients have been added; see "doozer help access"`);
+  else printNotice(`no accounts have been added; see "doozer help access"`);
   for (const { name, permissions, limits, secretCount, invalidReason } of clients) {
     if (limits !== null) printNotice(formatLimits(name, limits));
     if (permissions?.commonNames)
@@ -176,7 +176,7 @@ async function add(context: AccessContext, text: string): Promise<void> {
   const { del, get, put, when } = await import('../../client/connect/index.ts');
   const decision = await client.transact({
     compares: [when.absent(file)],
-    // Any last-seen record belongs to an earlier client with this name.
+    // Any last-seen record belongs to an earlier account with this name.
     ifTrue: [
       put(
         file,
@@ -200,7 +200,7 @@ async function add(context: AccessContext, text: string): Promise<void> {
   warnAboutLocalFiles(context);
   if (others.length === 0) {
     printNotice(
-      'this is the first named client, so clients without a secret no longer have access, if they had any',
+      'this is the first account, so clients without a secret no longer have access, if they had any',
     );
   }
   printNotice(describeSecretUse(context));
@@ -222,7 +222,7 @@ async function remove(context: CommandContext, text: string): Promise<void> {
   await (await loadEviction()).reportRemainingLeases(context, name);
   if (names.length === 1) {
     context.printNotice(
-      'this was the last named client, so clients without a secret can read again, unless DOOZERD_READ_ONLY_SECRET is set',
+      'this was the last account, so clients without a secret can read again, unless DOOZERD_READ_ONLY_SECRET is set',
     );
   }
 }
