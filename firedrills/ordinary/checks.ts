@@ -53,6 +53,11 @@ const allowedAdvice: readonly Exception[] = [
     pattern:
       / -> (at SERVICED: )?(wait|retry|check again|do not stop another node|use another node)/,
   },
+  // A leader that cannot write is replaced.
+  {
+    steps: ['snapshot-volumes'],
+    pattern: /^no-leader: .* -> an election takes about a second; check again/,
+  },
   { steps: shopSteps, pattern: /^route-unserved: the route shop\.example\/ / },
   { steps: ['retire-service'], pattern: /^route-unserved: the route sale\.example\/ / },
 ];
