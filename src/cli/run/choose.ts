@@ -66,7 +66,7 @@ async function chooseInCluster(
   let isWriting = false;
   return withTemporaryClient(context, async (client) => {
     const others = await readClusterRunState(client, name);
-    const unsaved = await findAwaitedRun(client, name, others.problem);
+    const unsaved = await findAwaitedRun(client, name, others);
     if (unsaved === null) {
       const isAsking = others.problem === holderProblems.choice;
       throw refuse(isAsking ? `; ${findClusterProblem(others)}, which must be made there` : '');

@@ -77,7 +77,7 @@ export async function readClusterRunState(client: Client, name: string): Promise
   }
   if (status !== null) {
     const problem = decodeUtf8(status.body).trimEnd() || null;
-    const unsaved = await findAwaitedRun(client, name, problem);
+    const unsaved = await findAwaitedRun(client, name, { problem, queue });
     const command = `doozer run --choose newest ${name}`;
     const choice = unsaved && { ...describeUnsaved(name, unsaved.last, Date.now()), command };
     return {
@@ -92,18 +92,21 @@ export async function readClusterRunState(client: Client, name: string): Promise
   return { queue, instances, ...(isSilent && { problem: 'its supervisor has not reported' }) };
 }
 
-/** Returns the run whose unsaved changes a holder with this problem is waiting for, or `null`. */
+/** Returns the run whose unsaved changes the holder of the lock is waiting for, or `null`. */
 export async function findAwaitedRun(
   client: Client,
   name: string,
-  problem: string | null | undefined,
+  { problem, queue }: Pick<ClusterRunState, 'problem' | 'queue'>,
 ) {
   if (!Object.values<unknown>(holderProblems).includes(problem)) return null;
   const { readUnsavedRun } = await import('../../agent/registration/index.ts');
-  return readUnsavedRun(client, name).catch((error: unknown) => {
+  const unsaved = await readUnsavedRun(client, name).catch((error: unknown) => {
     if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
     throw error;
   });
+  // The machine that has those changes is starting with them, unless it asks.
+  const isHolder = queue[0]?.startsWith(`${unsaved?.last.host} `) === true;
+  return isHolder && problem !== holderProblems.choice ? null : unsaved;
 }
 
 /** Returns the titled status rows of the choice that any machine can make. */
