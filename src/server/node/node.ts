@@ -178,6 +178,7 @@ export class Node {
    */
   setSuperseded(reason: string | null): void {
     this.#supersededError = reason === null ? null : new ClusterError('ERR_SUPERSEDED', reason);
+    this.#components.keyGuard.setSuperseded(this.#supersededError);
   }
 
   /**

@@ -222,6 +222,18 @@ test('K3: after a start, counted keys wait until the store has an entry from sin
   expect(requests.map(({ value }) => value.kind)).toEqual(Array(3).fill('keys'));
 });
 
+test('K3: a node that learns of a successor refuses the keys that are waiting or being drawn', async () => {
+  const { cluster, takeNumber } = await afterRestart();
+  const waiting = await takeNumber();
+  expect(waiting.calls).toBe(0);
+  const drawing = takeNumber();
+  cluster.node('B').setSuperseded('a restore has replaced this cluster');
+  await drawing;
+  await cluster.run(limits.backupKeysWaitMs);
+  for (const { error } of [waiting, await drawing])
+    expect(error).toMatchObject({ code: 'ERR_SUPERSEDED' });
+});
+
 test('the check after a start needs no request, so later failures of uploads delay no key', async () => {
   const { store, takeNumber } = await afterRestart();
   await store();

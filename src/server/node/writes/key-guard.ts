@@ -78,6 +78,7 @@ export class KeyGuard {
   readonly #spacesRunningLow = new Map<string, GuardedSpace>();
   #waitingReplies: WaitingReply[] = [];
   #hasEverDelayedReply = false;
+  #supersededError: ClusterError | null = null;
   #backedUpIndex = 0;
   /**
    * When the wait for a needed backup upload started, or `null` if no upload is needed. Reset
@@ -100,8 +101,8 @@ export class KeyGuard {
    */
   get keysAtRisk(): KeysAtRisk | null {
     const [first] = this.#spacesRunningLow;
-    // A conflict has its own alarm and remedy.
-    if (this.#trust.hasConflict) return null;
+    // A conflict and a successor have their own alarms and remedies.
+    if (this.#trust.hasConflict || this.#supersededError !== null) return null;
     if (this.#trust.isComparing(this.#backedUpIndex)) return null;
     if (first === undefined || this.#backupStalledMs < limits.backupKeysAlarmMs) return null;
     const [space, { safeKeyCeiling, nextKey }] = first;
@@ -183,6 +184,12 @@ export class KeyGuard {
       onFailed(conflictError(keySpace));
   }
 
+  /** Fails the requests that the node had accepted before it knew of its successor. */
+  setSuperseded(error: ClusterError | null): void {
+    this.#supersededError = error;
+    if (error !== null) this.failAll(error);
+  }
+
   #releaseSafeReplies(): void {
     const safe = new Set(this.#waitingReplies.filter((reply) => this.#isSafe(reply)));
     this.#waitingReplies = this.#waitingReplies.filter((reply) => !safe.has(reply));
@@ -252,6 +259,7 @@ export class KeyGuard {
       onApplied: (reply) => {
         const release = () => waiter.onApplied(reply);
         if (reply.kind !== 'keys' || reply.form === 'uuid' || reply.count === 0) return release();
+        if (this.#supersededError !== null) return onFailed(this.#supersededError);
         if (this.#trust.hasConflict) return onFailed(conflictError(keySpace));
         this.#onKeysDrawn(appliedIndex());
         const endKey = reply.form === 'short' ? reply.first + reply.count : -1;
