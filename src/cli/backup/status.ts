@@ -68,6 +68,9 @@ export function summariseBackup({
   const known = working ?? newestFirst[0];
   const proofs = copiers.toSorted((a, b) => (b.provedMs ?? 0) - (a.provedMs ?? 0));
   const newestMs = known?.newestMs ?? null;
+  const ageMs = newestMs === null ? null : Math.max(0, (known?.clockMs ?? Date.now()) - newestMs);
+  // A restarted node counts from its own start, so another may know of older missing changes.
+  const longestMs = Math.min(ageMs ?? Infinity, Math.max(...copiers.map((one) => one.behindMs)));
   const isBehind = working !== undefined && evaluateBackup(working) === 'behind';
   const problems = findProblems(healths, copiers);
   const warning = copiers.find((copier) => copier.warning)?.warning;
@@ -78,8 +81,8 @@ export function summariseBackup({
     verdict,
     store: copiers.find(({ store }) => store !== '')?.store ?? null,
     newest: toIsoTime(newestMs),
-    ageMs: newestMs === null ? null : Math.max(0, (known?.clockMs ?? Date.now()) - newestMs),
-    behindMs: known?.behindMs ?? null,
+    ageMs,
+    behindMs: known === undefined ? null : known.behindMs && Math.max(known.behindMs, longestMs),
     copiedBy: working?.address ?? null,
     proved: toIsoTime(proofs[0]?.provedMs ?? null),
     // Only the node that ran the test restore knows how long it took.

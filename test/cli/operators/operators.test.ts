@@ -173,6 +173,15 @@ describe('backup status', () => {
     expect(statusOf({ ...copying, behindMs: 20_000 }).verdict).toBe('degraded');
   });
 
+  test('reports the oldest missing change, although a restarted node knows only later ones', () => {
+    const failing = (behindMs) => backup({ state: 'failing', trouble: 'no', behindMs });
+    const restarted = { ...copying, behindMs: 2000 };
+    expect(statusOf(restarted, failing(5000)).behindMs).toBe(5000);
+    // A node that has failed for longer than the age of the newest copy adds only that age.
+    expect(statusOf(restarted, failing(60_000)).behindMs).toBe(7000);
+    expect(statusOf(copying, failing(60_000)).behindMs).toBe(0);
+  });
+
   test('shows a warning about the set-up, and stays healthy', () => {
     expect(statusOf(copying, { ...copying, warning: 'not shared' })).toMatchObject({
       verdict: 'healthy',
