@@ -11,7 +11,7 @@ const limitDescriptions: Readonly<Record<AccountLimitName, string>> = {
   connections: 'the connections that the account may have on each node',
   watches: 'the watches and waits that the account may have on each node',
   leases: 'the leases that the account may have in the cluster',
-  writesPerSecond: 'the writes per second that each node accepts from the client',
+  writesPerSecond: 'the writes per second that each node accepts from the account',
 };
 
 export const limitFlags = accountLimitNames.map((name) => ({

@@ -42,7 +42,7 @@ export function generateSecret(name: string): {
 /** Creates the error for an unknown client, with a suggestion from `names`. */
 export function unknownClientError(name: string, names: readonly string[]): CliError {
   const near = closestName(name, names);
-  const hint = near === null ? 'no accounts have been added' : `the nearest name is ${near}`;
+  const hint = near === null ? 'none has been added' : `the nearest name is ${near}`;
   return new CliError(`Error: there is no client ${name}; ${hint}`, status.not);
 }
 

@@ -45,7 +45,7 @@ const actionNames = [...Object.keys(actions), 'ca'];
 export const access = defineCommand({
   name: 'access',
   isForOperators: true,
-  argumentNames: ['[action]', '[client...]'],
+  argumentNames: ['[action]', '[account...]'],
   takesAction: true,
   usage:
     '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | limit NAME | evict NAME | ca]',
@@ -59,7 +59,7 @@ The list also has etcd's users and roles, which etcdctl manages.
   add NAME       creates an account and prints its secret, only this once. --read and --write may be repeated.
                  A path covers the file or the whole directory at that path. Write permission in /ctl cannot be
                  granted, except for /ctl/keys/SPACE, which lets the account take keys.
-                 Once the first account is added, clients without a secret can no longer read
+                 Once the first account is added, clients without a secret can no longer read, until the last is removed
   change NAME    replaces the account's permissions with the given --read and --write, and keeps its secret. Also
                  repairs a file in /ctl/access that a manual edit made invalid. --common-name replaces the
                  account's common names, and an empty value removes them

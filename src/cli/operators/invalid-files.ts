@@ -78,7 +78,7 @@ function invalidAccess({ name, invalidReason }: NamedClient): StatusProblem[] {
   const cause = `${accessDirectory}/${truncateForMessage(name)} is invalid, so this client has no access: ${invalidReason}`;
   const next = isAccessName(name)
     ? `set its permissions again: \`doozer access change ${name} --read GLOB --write GLOB\``
-    : 'remove the client: `doozer access remove NAME`';
+    : 'remove the account: `doozer access remove NAME`';
   return [toProblem('invalid-access', cause, next)];
 }
 

@@ -129,7 +129,7 @@ function completeArgument(
       return { kind: 'names', directory: keysDirectory, prefix: partialWord, flags };
     case 'service':
       return { kind: 'names', directory: servicesDirectory, prefix: partialWord, flags };
-    case 'client':
+    case 'account':
       return flags.positionals[0] === 'add'
         ? nothing
         : { kind: 'names', directory: accessDirectory, prefix: partialWord, flags };
