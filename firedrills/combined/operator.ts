@@ -99,7 +99,7 @@ const remedies: readonly Remedy[] = [
   [
     /^fix the cause/g,
     async (site, _, { cause }) => {
-      const command = /Initialise a new store with `\S+ (doozer backup init [^`]+)`/.exec(cause);
+      const command = /(?:new store with|then run) `\S+ (doozer backup init [^`]+)`/.exec(cause);
       return command?.[1]?.endsWith(site.store) === true && run(site, command[1]);
     },
   ],
