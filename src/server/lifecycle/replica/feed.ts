@@ -209,7 +209,7 @@ export class ReplicaFeed implements PeerLinks {
     const client = await connect(address, this.#lifetime.signal);
     try {
       const health = await client.health({ timeoutMs: queryTimeoutMs });
-      const { nodeId, replicas } = health;
+      const { life, nodeId, replicas } = health;
       if (nodeId === node().id) {
         const message = `${address} is this replica itself: name another node with --join`;
         throw new ClusterError('ERR_BAD_ARGUMENT', message);
@@ -219,6 +219,7 @@ export class ReplicaFeed implements PeerLinks {
           `${address} runs an older release: upgrade the members before the replicas`,
         );
       }
+      if (life === 'draining') throw unusableSource(`${address} is stopping`);
       if (checkReplicaMemory(node(), health) === 'reload') {
         const reason = 'the data fits into this replica again';
         this.#deps.requestReload(reason, { isContinued: true });
@@ -241,10 +242,15 @@ export class ReplicaFeed implements PeerLinks {
       const better = sources.findBetter(address, clock.now());
       if (better === null) return;
       try {
-        this.#connectedBetterSource = {
-          address: better,
-          client: await this.#connectToSource(better),
-        };
+        const client = await this.#connectToSource(better);
+        this.#connectedBetterSource = { address: better, client };
+        // The switch waits for the current source's response, and the candidate may stop meanwhile.
+        client.on('disconnected', () => {
+          if (this.#connectedBetterSource?.client !== client) return;
+          this.#connectedBetterSource = null;
+          sources.recordFailure(better, clock.now());
+          void client.close();
+        });
       } catch (error) {
         if (!(error instanceof ClusterError)) return onFatalError(error);
         sources.recordFailure(better, clock.now());

@@ -171,6 +171,35 @@ describe('a replica', () => {
     await scripted.until(() => sourceOf(replica) === 'b:1');
   });
 
+  /** The source B becomes the leader, so the replica looks for a better one, and finds A. */
+  async function transferToSource(beforeTransfer = (_) => {}) {
+    const { scripted, replica } = await withReplica(3, ['b:1', 'a:1']);
+    await scripted.until(() => sourceOf(replica) === 'b:1');
+    await scripted.pass(1000);
+    const old = scripted.machine('A');
+    beforeTransfer(old);
+    void old.node.transferLeadership(scripted.machine('B').nodeId);
+    await scripted.until(() => scripted.cluster.findLeader() === scripted.machine('B'));
+    return { old, replica, scripted };
+  }
+
+  test('does not switch to a node that is stopping @slow', async () => {
+    const { replica, scripted } = await transferToSource(({ node }) => node.drain());
+    await scripted.until(() => !['b:1', null].includes(sourceOf(replica)));
+    expect(sourceOf(replica)).toBe('c:1');
+  });
+
+  test('does not wait for a better source that has gone before the switch @slow', async () => {
+    const { old, replica, scripted } = await transferToSource();
+    await scripted.pass(100);
+    expect(sourceOf(replica)).toBe('b:1');
+    old.kill();
+    await scripted.pass(50);
+    scripted.cluster.net.partition([['a:1', 'x:1']]);
+    await scripted.pass(4 * limits.replicaPollMs);
+    expect(replica.node.stateAgeMs()).toBeLessThan(2 * limits.replicaPollMs);
+  });
+
   test('does not treat a response queued during a pause as fresh @slow', async () => {
     const { scripted, replica } = await withReplica();
     const ageMs = () => replica.node?.stateAgeMs() ?? Number.POSITIVE_INFINITY;
