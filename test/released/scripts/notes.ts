@@ -36,6 +36,7 @@ export const notesTestedElsewhere: readonly (readonly [
 ])[] = [
   ['[ends after ten minutes]', 'a simulated clock', 'agent/gateway/registrations'],
   ['no longer retains instances', 'a replaced cluster', 'agent/gateway/registrations'],
+  ['A stopping gateway', 'a load balancer', 'agent/gateway/deployments'],
   ['that gateways have in flight', 'a release that drains', 'agent/gateway/deployments'],
   ['has run without saves waits', 'several supervisors', 'agent/supervisor/keep/changed-options'],
   ['instead of adding a second key', 'a release that finds it', 'cli/config/checks'],
