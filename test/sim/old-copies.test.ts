@@ -1,7 +1,7 @@
 // @slow
 // Tests members that are rolled back to an outdated copy of their data directory.
 import { describe, expect, test, vi } from 'vitest';
-import type { NodeId } from '../../src/base/index.ts';
+import { limits, type NodeId } from '../../src/base/index.ts';
 import type { OldCopy } from '../../src/sim/cluster.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
@@ -26,6 +26,20 @@ function restartOnCopy(script: ScriptedCluster, name: string, copy: OldCopy) {
 
 const votesUnderNewId = (script: ScriptedCluster, name: string, id: NodeId) =>
   script.votes(name) && script.id(name) !== id;
+
+test('a voter that has started more often than its boot history records keeps its id, and a rollback is still detected', async () => {
+  const script = await ScriptedCluster.of(3);
+  const id = script.id('C');
+  let copy: OldCopy;
+  for (let i = 0; i < limits.startsKept + 2; i++) copy = await copyAndRestart(script, 'C');
+  script.stop('B');
+  await script.write('w');
+  expect(script.id('C')).toBe(id);
+  script.start('B');
+  await script.until(() => script.machine('B').isUp && script.haveCaughtUp());
+  restartOnCopy(script, 'C', copy);
+  await script.until(() => votesUnderNewId(script, 'C', id));
+});
 
 describe('a voter on an outdated copy of its data directory', () => {
   test('rejoins under a new id and counts towards the quorum', async () => {

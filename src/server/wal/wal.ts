@@ -318,7 +318,7 @@ export class Wal {
     const { nodeId } = this.#requireIdentity();
     const { ownStarts, latestStartByPeer } = await readBootHistory(this.#disk, nodeId);
     const loadedHistory = {
-      ownStarts: [...ownStarts, { boot, nonce, beats: 0 }],
+      ownStarts: [...ownStarts, { boot, nonce, beats: 0 }].slice(-limits.startsKept),
       latestStartByPeer,
     };
     const save = (known: KnownStarts) =>

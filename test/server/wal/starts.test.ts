@@ -41,3 +41,13 @@ test('at every crash point, an outdated data directory has its log marked as pos
     break;
   }
 });
+
+test('a start loads the latest 32 starts, which is the most that earlier releases accept from a peer', async () => {
+  const { wal } = await createMemoryWal();
+  let store;
+  for (let boot = 1; boot <= 40; boot++)
+    store = await wal.recordBoot(bootNumber(boot), 'N'.repeat(16));
+  await wal.stop();
+  const boots = store.loadedHistory.ownStarts.map(({ boot }) => boot);
+  expect(boots).toEqual(Array.from({ length: 32 }, (_, i) => 9 + i));
+});
