@@ -79,6 +79,22 @@ test('a heartbeat from a new leader does not refresh the state until the node ha
   expect(age.followerAgeMs(term(3), at(7, 3), 410)).toBe(10);
 });
 
+test('a leader knows the age of its state, however many members have come and gone in its term', () => {
+  const age = new StateAge();
+  const reply = { kind: 'heartbeatReply', term: term(2) } as never;
+  const applied = { index: logIndex(5), term: term(2) };
+  for (let nowMs = 1; nowMs <= 500; nowMs++) {
+    const newcomer = `${nowMs}` as NodeId;
+    age.onMessage(b, reply, nowMs, nowMs);
+    age.onMessage(newcomer, reply, nowMs, nowMs);
+    for (const voter of [b, newcomer]) {
+      const membership = { ...emptyMembership, voters: [a, voter] };
+      const view = { membership, term: term(2), commitIndex: applied.index };
+      expect(age.leaderAgeMs(a, view, applied, nowMs + 7)).toBe(7);
+    }
+  }
+});
+
 test('the age of a leader’s state is the time since its last majority contact, in both voter sets if joint', () => {
   const [c, d, e] = ['C', 'D', 'E'].map(idOf) as [typeof a, typeof a, typeof a];
   const silenceMsByPeer = new Map([

@@ -50,7 +50,7 @@ export class PeerCopiers {
 
   /** True if a peer copies into another store. A single miss may be due to pruning or a rollback. */
   get hasSeparateStore(): boolean {
-    // A leader's copier does not probe, so it never drops a peer that has left.
+    // A leader's copier does not probe, so it can still have a peer that has left.
     const sinceMs = this.#clock.now() - limits.backupStoreCheckMs;
     return [...this.#peersByAddress.values()].some(
       ({ missingSinceMs = Infinity, storeVerifiedAtMs, takeoverCheckedAtMs }) =>
@@ -84,8 +84,9 @@ export class PeerCopiers {
       takeoverCheckedAtMs: this.#clock.now() - checkedAgoMs,
     };
     const known = this.#peersByAddress.get(address);
-    if (known !== undefined) Object.assign(known, latest);
-    else if (this.#peersByAddress.size < limits.membersMax) {
+    if (known !== undefined) return void Object.assign(known, latest);
+    this.#dropStale();
+    if (this.#peersByAddress.size < limits.membersMax) {
       const storeVerifiedAtMs = Number.NEGATIVE_INFINITY;
       this.#peersByAddress.set(address, { ...latest, sharesStore: false, storeVerifiedAtMs });
     }
@@ -94,10 +95,9 @@ export class PeerCopiers {
   /** Periodically checks that each peer writes to `store`, and forgets those that stopped reporting. */
   async dropStaleAndProbeSharedStore(store: ObjectStore): Promise<void> {
     const nowMs = this.#clock.now();
-    for (const [address, peer] of [...this.#peersByAddress]) {
-      if (nowMs - peer.takeoverCheckedAtMs > limits.backupStoreCheckMs)
-        this.#peersByAddress.delete(address);
-      else if (!peer.sharesStore || nowMs - peer.storeVerifiedAtMs >= limits.backupStoreCheckMs) {
+    this.#dropStale();
+    for (const peer of [...this.#peersByAddress.values()]) {
+      if (!peer.sharesStore || nowMs - peer.storeVerifiedAtMs >= limits.backupStoreCheckMs) {
         peer.sharesStore = (await store.read(peer.lastObjectName, { from: 0, bytes: 1 })) !== null;
         peer.storeVerifiedAtMs = nowMs;
         if (peer.sharesStore) delete peer.missingSinceMs;
@@ -108,5 +108,11 @@ export class PeerCopiers {
 
   clear(): void {
     this.#peersByAddress.clear();
+  }
+
+  #dropStale(): void {
+    const sinceMs = this.#clock.now() - limits.backupStoreCheckMs;
+    for (const [address, { takeoverCheckedAtMs }] of this.#peersByAddress)
+      if (takeoverCheckedAtMs < sinceMs) this.#peersByAddress.delete(address);
   }
 }

@@ -173,10 +173,11 @@ export class LeaderContact {
     if (!isReply(message) || (this.#term !== null && message.term < this.#term)) return;
     if (message.term !== this.#term) this.#repliedAtMs.clear();
     this.#term = message.term;
-    // Bound the map, since a peer can connect under any number of ids.
-    if (this.#repliedAtMs.size < 2 * limits.membersMax || this.#repliedAtMs.has(from)) {
-      this.#repliedAtMs.set(from, nowMs);
-    }
+    this.#repliedAtMs.set(from, nowMs);
+    if (this.#repliedAtMs.size <= 2 * limits.membersMax) return;
+    // Any number of members can come and go in one term.
+    const [longestSilent] = [...this.#repliedAtMs].reduce((a, b) => (b[1] < a[1] ? b : a));
+    this.#repliedAtMs.delete(longestSilent);
   }
 
   silenceMs(peer: NodeId, term: Term, nowMs: number): number | null {
