@@ -652,7 +652,11 @@ class LogReplay {
   #observeClock(clusterMs: number, wallMs: number): void {
     if (this.#mayBeDatedLate) this.#lastAppliedWallMs = Math.min(this.#lastAppliedWallMs, wallMs);
     this.#mayBeDatedLate = false;
-    this.#clockStepDetector?.observe(clusterMs, wallMs, () => this.#captureCurrentState());
+    this.#clockStepDetector?.observe(
+      clusterMs,
+      wallMs,
+      () => this.#candidateAtTargetTime ?? this.#captureCurrentState(),
+    );
   }
 
   #checkDigest(index: number): void {

@@ -53,6 +53,17 @@ test.each([3000, 3_600_000])(
   },
 );
 
+test('a restore to a time without a leader omits later writes, although the clock was set back soon after', async () => {
+  const { write, stepClock, at } = await createClockFixture();
+  const [, last] = await write(2);
+  // The cluster time stops without a leader.
+  await stepClock(60_000);
+  await write(2);
+  await stepClock(-21 * dayMs);
+  await write(2);
+  expect((await at({ wallMs: last.wallMs + 30_000 })).revision).toBe(last.revision);
+});
+
 test('a restore by time detects that the clock was set back, even if a full copy was stored while the clock was wrong', async () => {
   const { clock, store, one, upkeep, write, stepClock, at } = await createClockFixture();
   const before = await write(3);
