@@ -396,7 +396,11 @@ export class Copier {
   async #pollForSuccessorCluster(): Promise<boolean> {
     const log = this.#log;
     if (log === null || this.#state.phase.kind === 'superseded') return false;
-    if ((await findSuccessor(this.#deps, log.lineage, log.history.settledEpochs)) !== null)
+    const { history, lineage } = log;
+    // A refused copy tries again, so an objection that a rollback has erased must be repeated in time.
+    if (history.settledEpochs.openNote === 'fork' && (await history.forgetLostClaims()))
+      this.#requestStoreCheck();
+    if ((await findSuccessor(this.#deps, lineage, history.settledEpochs)) !== null)
       this.#requestStoreCheck();
     return true;
   }

@@ -4,6 +4,7 @@ import { limits } from '../../../src/base/index.ts';
 import { keySpaceFile } from '../../../src/core/paths/index.ts';
 import { newestVersion, parseKeySpace } from '../../../src/core/tree/index.ts';
 import { decodeEntry } from '../../../src/protocol/index.ts';
+import { claimAfter } from '../../../src/server/backup/history/grants.ts';
 import {
   addNote,
   findCluster,
@@ -204,6 +205,36 @@ describe('new-epoch with the store', () => {
     expect(getNext(keySpaces[0])).toBe(getNext(production.states[progress.storedIndex]));
     expect(getNext(keySpaces[0])).toBeGreaterThan(nextBefore);
   });
+});
+
+describe.each([
+  ['and the note', /epochs\/00000002\/(?!claim)|epochs\/00000003\//],
+  ['after which the note is written again', /epochs\/00000002\/(?!claim)/],
+])('a rollback of the store erases the objection, %s', (_, erased) => {
+  test.each([0, 750, 1500, 2250])('the epoch stays refused (after %i ms)', async (ms) => {
+    const { clock, fakeCluster, latestEpoch, running, startEpoch, store } = await withProduction();
+    const copy = await startEpoch(fakeCluster.index);
+    await copy.stop();
+    await clock.advance(ms);
+    for (const name of store.objects.keys()) if (erased.test(name)) store.objects.delete(name);
+    const restarted = await startEpoch(fakeCluster.index);
+    expect([await latestEpoch(), running.report().successor]).toEqual([1, null]);
+    expect(restarted.report().conflict).toMatchObject({ kind: 'diverged' });
+  });
+});
+
+test('an epoch stays refused if a rollback of the store erases the objection just after it was read', async () => {
+  const { backupStore, clock, fakeCluster, running, startEpoch, store } = await withProduction();
+  await (await startEpoch(fakeCluster.index)).stop();
+  await running.stop();
+  const { epochs } = await findCluster(backupStore, 'prod');
+  const read = async (name) => {
+    const bytes = await backupStore.store.read(name);
+    if (name.endsWith('/00000002/outcome')) store.objects.delete(name);
+    return bytes;
+  };
+  const deps = { ...backupStore, clock, store: { ...backupStore.store, read } };
+  expect(await claimAfter(deps, epochs.slice(0, 1), epochs[1].claim)).toContain('has objected');
 });
 
 test('an epoch is refused if a rollback of the store erases its claim and the objection', async () => {

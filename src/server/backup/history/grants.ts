@@ -61,7 +61,8 @@ export async function claimAfter(
   const owner = rival ?? (await claimEpoch(deps, claim));
   if (!sameLineage(owner.lineage, lineage))
     return `epoch ${owner.lineage.epoch} is already taken in the store${owner.address && `, by ${owner.address}`}`;
-  if (!owner.isForced && (await readEpochState(deps, lineage)) === 'claimed') {
+  let state = await readEpochState(deps, lineage);
+  if (!owner.isForced && state === 'claimed') {
     await waitForMembers(deps);
     // A rollback of the store that erased the claim may have erased an objection too.
     if ((await deps.store.read(claimName(lineage.clusterId, lineage.epoch))) === null) {
@@ -69,8 +70,9 @@ export async function claimAfter(
         await recordEpochOutcome(deps, lineage, false);
       return 'the store has lost the claim, and with it any objection of a running member';
     }
+    state = await readEpochState(deps, lineage);
   }
-  return (await readEpochState(deps, lineage)) === 'given up' ? abandonedReason : null;
+  return state === 'given up' ? abandonedReason : null;
 }
 
 const abandonedReason =

@@ -86,10 +86,13 @@ export class StoredHistory {
     const { lineage, store } = this.#deps;
     if (epoch === lineage.epoch) return false;
     // The refused claimant may have taken that number again.
-    const isAbandoned = (await readEpochState(this.#deps, { ...lineage, epoch })) === 'given up';
-    // The outcome does not prove a note, because a member may have written it again after the rollback.
-    const hasNote = async () => (await store.read(claimName(lineage.clusterId, epoch))) !== null;
-    if (isAbandoned && (openNote === null || (await hasNote()))) return false;
+    const isAbandoned = async (epoch: number) =>
+      (await readEpochState(this.#deps, { ...lineage, epoch })) === 'given up';
+    // After the rollback, a member may have written the note's outcome again, or a refused copy the whole note.
+    const isNoteIntact = async () =>
+      (await store.read(claimName(lineage.clusterId, epoch))) !== null &&
+      (epoch - 1 === lineage.epoch || (await isAbandoned(epoch - 1)));
+    if ((await isAbandoned(epoch)) && (openNote === null || (await isNoteIntact()))) return false;
     this.forgetClaims();
     return true;
   }
