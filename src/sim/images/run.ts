@@ -204,7 +204,9 @@ export class ImageRun extends Simulation {
     await sleep(this.world, this.#prng.below(1500));
     site.stop();
     this.#deferredKeyChecks = null;
-    const isStored = [...site.reports.values()].some(({ index }) => index > images.index);
+    // The images repeat the empty entry that starts the next term.
+    const sharedIndex = images.index + Number(site.state.appliedTerm > images.term);
+    const isStored = [...site.reports.values()].some(({ index }) => index > sharedIndex);
     if (isStored) for (const check of lastKeys) check();
     else this.#counts.keySetsExcused += lastKeys.length;
   }
@@ -375,6 +377,8 @@ export class ImageRun extends Simulation {
   }
 
   #disturbMachine({ machines, net }: Site, machine: Machine, forMs: number): void {
+    // It has not started yet, and `new-epoch` may be using its disk.
+    if (machine.state === 'down') return;
     this.#counts.machineFaults++;
     this.#wasOriginalSilenced ||= machines.length === 1 && machine.name.startsWith('A');
     const kind = this.#pick(['kill', 'cutPower', 'pause', 'partition'] as const);

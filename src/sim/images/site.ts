@@ -30,6 +30,7 @@ export type SiteDeps = {
 export type Images = {
   readonly disks: readonly SimDirectory[];
   readonly index: number;
+  readonly term: number;
   /** The store in the options that the images contain. */
   readonly store: SimStore;
 };
@@ -112,7 +113,8 @@ export class Site {
     const disks = this.machines.map(({ disk }) =>
       disk.directoryTree.copyAfterPowerCut(disk.prng, 'all kept'),
     );
-    return { disks, index: this.state.appliedIndex, store: this.store };
+    const { appliedIndex: index, appliedTerm: term } = this.state;
+    return { disks, index, term, store: this.store };
   }
 
   /** Gives the machines their images. With `only`, the others stay empty. */
