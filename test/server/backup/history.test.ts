@@ -186,6 +186,24 @@ test.each(['/epochs/', '/claim'])(
   },
 );
 
+test('an upload during a rollback of the store leaves no object that would block the restore of a copy', async () => {
+  const { busy, clock, copy, first, store, expectRestores, startCopier } = await withImage();
+  const earlier = new Set(store.objects.keys());
+  await busy(3);
+  store.chooseFault = (call) => {
+    if (call !== 'create') return null;
+    for (const each of store.objects.keys()) if (!earlier.has(each)) store.objects.delete(each);
+    store.chooseFault = () => null;
+    void first.stop();
+    return null;
+  };
+  await busy(1);
+  copy.set('/staging');
+  startCopier(copy);
+  await clock.advance(5000);
+  await expectRestores(copy);
+});
+
 test('a standby copier of the stored cluster reports its side, and returns to standby', async () => {
   const { clock, original, copy, busy, startCopier } = await withImage();
   const standby = startCopier(original, { leads: false }, { address: 'b:1' });

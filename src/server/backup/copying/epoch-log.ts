@@ -1,5 +1,12 @@
 // Reads and extends the stored log of one epoch. The copier decides when.
-import { formatEpoch, type Lineage, limits, noIndex, noTerm } from '../../../base/index.ts';
+import {
+  ClusterError,
+  formatEpoch,
+  type Lineage,
+  limits,
+  noIndex,
+  noTerm,
+} from '../../../base/index.ts';
 import { newestVersion } from '../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { decodeEntry } from '../../../protocol/index.ts';
@@ -146,7 +153,7 @@ export class EpochLog {
     isStopping: boolean,
     signal: AbortSignal,
   ): Promise<StoredLogEnd | null> {
-    const { clock, node } = this.#deps;
+    const { clock, node, store } = this.#deps;
     const { index } = end.lastEntry;
     const response = await this.history.claimEntries(own, index, isStopping, signal);
     if (response === null) return null;
@@ -158,8 +165,13 @@ export class EpochLog {
     const agreed = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
     const digests = this.#fences.addTo(agreed, response.entries);
     const uploaded = await storeIncrement(this.#deps, end, { ...response, digests }, clocks);
-    // A rollback of the store during the upload leaves a gap before it.
-    if (await this.isMissing(end)) return null;
+    // A rollback of the store during the upload leaves a gap before it, which a copy would not fill.
+    if (await this.isMissing(end)) {
+      await store.remove([uploaded.objectName]).catch((error: unknown) => {
+        if (!(error instanceof ClusterError)) throw error;
+      });
+      return null;
+    }
     this.#baseName ??= uploaded.objectName;
     this.#uploadedAtMs = clock.now();
     this.#listingStartIndex = index + 1;
