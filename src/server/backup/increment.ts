@@ -25,7 +25,7 @@ export async function storeIncrement(
   end: StoredLogEnd,
   { lineage, entries, digests }: Pick<NodeResponse, 'lineage' | 'entries' | 'digests'>,
   clocks: readonly ClockPair[],
-): Promise<StoredLogEnd> {
+): Promise<StoredLogEnd & { readonly objectName: string }> {
   const last = entries.at(-1) as Uint8Array;
   const lastEntry = identifyEntry(last);
   const { index, term, hash: beforeHash } = end.lastEntry;
