@@ -144,7 +144,8 @@ export class Feed {
       raft.role === 'leader' ? ownMs : stateAge.commitTracker.committedAtMs(last.index, nowMs);
     if (atMs === null) return;
     const first = entries.find(({ term }) => term === last.term) ?? last;
-    this.#commitTimes.record(first.index, last.time, Math.round(wallMs() - (nowMs - atMs)));
+    const ageMs = nowMs - atMs + last.time - first.time;
+    this.#commitTimes.record(first.index, first.time, Math.round(wallMs() - ageMs));
   }
 
   /** Notifies waiting readers. Call after entries were applied. */
@@ -195,10 +196,7 @@ const recordsMax = 256;
 class CommitTimes {
   readonly #records: ClockRecord[] = [];
 
-  /**
-   * Records that the entries from index `from`, the last of which is stamped `clusterMs`, were
-   * committed at `wallMs`.
-   */
+  /** Records the wall time of the entry at index `from`, which is stamped `clusterMs`. */
   record(from: LogIndex, clusterMs: ClusterTime, wallMs: number): void {
     const last = this.#records.at(-1);
     const movedMs =

@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest';
+import { wallMsAt } from '../../../src/server/backup/clocks.ts';
+import { Feed } from '../../../src/server/node/reads/feed.ts';
+
+test('the clock pair of entries that are committed together dates the first of them too', () => {
+  const entries = [2365, 2372].map((time, i) => ({ kind: 'noop', index: 1 + i, term: 3, time }));
+  const feed = new Feed({
+    raft: { role: 'leader', term: 3, termAt: () => 0, sliceEntries: () => [] },
+    applier: { state: { lineage: { epochId: '' } }, applied: entries[1] },
+    clock: { now: () => 0 },
+    wallMs: () => 16_000,
+  });
+  feed.recordCommitted(entries);
+  const { clock } = feed.readAfter({ epochId: '', index: 0, term: 0 }, 1000, () => true);
+  const beforeOutage = { clusterMs: 2365, wallMs: 2500 };
+  expect(entries.map(({ time }) => wallMsAt([beforeOutage, clock], time))).toEqual([
+    15_993, 16_000,
+  ]);
+});
