@@ -5,6 +5,7 @@ import {
   type Lineage,
   type LogIndex,
   limits,
+  must,
   type NodeId,
 } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
@@ -20,6 +21,7 @@ import { waitForMembers } from './history/grants.ts';
 import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
 import { dateAfter } from './store-clock.ts';
+import { isStoredEnd } from './stored-end.ts';
 
 /** The node that wants to continue the cluster. */
 export type EpochClaimant = {
@@ -47,7 +49,7 @@ export type UnattendedClaimant = Pick<EpochClaimant, 'epochId' | 'address'> & {
 export type UnattendedOutcome =
   | { readonly kind: 'started'; readonly state: TreeState }
   | { readonly kind: 'objected' }
-  /** Another node has claimed the epoch. */
+  /** Another node has claimed the epoch, or the restored state is no longer the latest. */
   | { readonly kind: 'contested'; readonly reason: string };
 
 /** An exclusively claimed epoch, and what was issued before it. */
@@ -203,6 +205,12 @@ export async function startNextEpochUnattended(
     // or may have objected to an earlier claim while this one was being made.
     !(await hasObjection(deps, [...cluster.epochs, { claim, state: 'claimed' }], emptyNodeIds));
   if (isUnopposed) {
+    // The last uploads may have arrived, or appeared in listings, only during the wait.
+    const previous = must(restored.state.lineage, 'a restored state must have an epoch');
+    if (!(await isStoredEnd(deps, previous, restored.lastEntry))) {
+      await recordEpochOutcome(deps, lineage, false);
+      return { kind: 'contested', reason: 'the backup has grown since it was read' };
+    }
     const state = firstState(succession);
     if (await beginEpoch(deps, lineage, state, restored, claimant.wallMs?.())) {
       return { kind: 'started', state };

@@ -1,7 +1,13 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
-import { findCluster, listClusters, restoreCluster } from '../../../src/server/backup/index.ts';
+import {
+  findCluster,
+  listClusters,
+  restoreCluster,
+  startNextEpochUnattended,
+} from '../../../src/server/backup/index.ts';
+import { idOf } from '../../support/cluster.ts';
 import { FakeLogCluster } from './fake-log-cluster.ts';
 import {
   createBackupFixture,
@@ -216,4 +222,23 @@ test('finds the epoch of a revision even if epochs were started without the stor
     await clock.quiet();
     expect((await done).restored.state.revision).toBe(revision);
   }
+});
+
+test('an automatic restore starts again if the store shows later writes after its wait', async () => {
+  const { backupStore, busy, clock, copier, restored } = await createBackupFixture();
+  const { one } = copier();
+  await busy(2);
+  const early = await restored();
+  await busy(1);
+  await one.stop();
+  const start = async (from, epochId) => {
+    const deps = { ...backupStore, clock, signal: new AbortController().signal };
+    const cluster = await findCluster(backupStore, 'prod');
+    const claimant = { epochId, address: 'b:1', emptyNodeIds: [idOf('B')], objectionWaitMs: 3000 };
+    const done = startNextEpochUnattended(deps, cluster, from, claimant, () => from.state);
+    await clock.advance(10_000);
+    return (await done).kind;
+  };
+  expect(await start(early, 'E2')).toBe('contested');
+  expect(await start(await restored(), 'E3')).toBe('started');
 });
