@@ -6,6 +6,8 @@
  * from the clocks of different machines.
  */
 const stepMsMin = 1000;
+/** A smaller step back that lasts is taken for a correction. */
+const faultMsMin = 86_400_000;
 
 type Candidate = { readonly state: { readonly revision: number } };
 
@@ -20,6 +22,12 @@ type BackwardClockStep<State> = {
   readonly undoesForwardStep: boolean;
   /** The state at the requested time, according to the clock before the step. */
   stateBeforeStep: State | null;
+  readonly clusterMs: number;
+  /**
+   * The state at the step, unless the next entry was stored before the requested time. The step may
+   * hide an outage, because the cluster time stops during one.
+   */
+  readonly stateAtStep: State | null;
 };
 
 /**
@@ -39,12 +47,15 @@ export class ClockStepDetector<State extends Candidate> {
   }
 
   /** Call before applying an entry that was committed at `clusterMs`, when the clock showed `wallMs`. */
-  observe(clusterMs: number, wallMs: number, current: () => State): void {
+  observe(clusterMs: number, wallMs: number, storedAtMs: number, current: () => State): void {
     const offsetMs = wallMs - clusterMs;
     const previousMs = this.#wallMinusClusterTimeMs ?? offsetMs;
     this.#wallMinusClusterTimeMs = offsetMs;
     if (offsetMs - previousMs >= stepMsMin) this.#onForwardStep(previousMs, offsetMs);
-    if (previousMs - offsetMs >= stepMsMin) this.#onBackwardStep(clusterMs, previousMs, offsetMs);
+    if (previousMs - offsetMs >= stepMsMin)
+      this.#onBackwardStep(clusterMs, previousMs, offsetMs, () =>
+        storedAtMs > this.#targetWallMs ? current() : null,
+      );
     const step = this.#backwardStep;
     if (step !== null && clusterMs + step.offsetBeforeMs > this.#targetWallMs)
       step.stateBeforeStep ??= current();
@@ -56,7 +67,8 @@ export class ClockStepDetector<State extends Candidate> {
    */
   chooseRestoreState(shown: State): { readonly chosen: State; readonly warning: string | null } {
     const step = this.#backwardStep;
-    const earlier = step?.stateBeforeStep ?? shown;
+    const isStillBehind = step !== null && !step.undoesForwardStep && step.sizeMs >= faultMsMin;
+    const earlier = step?.stateBeforeStep ?? (isStillBehind ? step.stateAtStep : null) ?? shown;
     if (step === null || earlier.state.revision >= shown.state.revision) {
       return { chosen: shown, warning: null };
     }
@@ -70,11 +82,18 @@ export class ClockStepDetector<State extends Candidate> {
   #onForwardStep(fromMs: number, toMs: number): void {
     const step = this.#backwardStep;
     const endsStep = step !== null && toMs > step.offsetBeforeMs - stepMsMin;
+    if (endsStep && step.clusterMs + toMs > this.#targetWallMs)
+      step.stateBeforeStep ??= step.stateAtStep;
     if (endsStep && step.stateBeforeStep === null) this.#backwardStep = null;
     this.#offsetBeforeForwardStepMs = endsStep ? Number.NaN : fromMs;
   }
 
-  #onBackwardStep(clusterMs: number, fromMs: number, toMs: number): void {
+  #onBackwardStep(
+    clusterMs: number,
+    fromMs: number,
+    toMs: number,
+    getStateAtStep: () => State | null,
+  ): void {
     const undoesForwardStep = Math.abs(toMs - this.#offsetBeforeForwardStepMs) < stepMsMin;
     this.#offsetBeforeForwardStepMs = Number.NaN;
     if (this.#backwardStep?.undoesForwardStep === false) return;
@@ -86,6 +105,8 @@ export class ClockStepDetector<State extends Candidate> {
       sizeMs: fromMs - toMs,
       undoesForwardStep,
       stateBeforeStep: null,
+      clusterMs,
+      stateAtStep: getStateAtStep(),
     };
   }
 }

@@ -594,7 +594,7 @@ class LogReplay {
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
       const { entry } = datedEntries[at] as DatedEntry;
       const shownMs = this.#correctClockAhead(datedEntries, at, increment.storedAtMs);
-      if (shownMs !== null) this.#observeClock(entry.time, shownMs);
+      if (shownMs !== null) this.#observeClock(entry.time, shownMs, increment.storedAtMs);
       if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       // Keep the time monotonic, because the clocks of different machines differ slightly.
       const wasAhead =
@@ -649,12 +649,13 @@ class LogReplay {
     return Math.max(earliestMs, uploadMs - (entries.at(-1) as DatedEntry).entry.time + entry.time);
   }
 
-  #observeClock(clusterMs: number, wallMs: number): void {
+  #observeClock(clusterMs: number, wallMs: number, storedAtMs: number): void {
     if (this.#mayBeDatedLate) this.#lastAppliedWallMs = Math.min(this.#lastAppliedWallMs, wallMs);
     this.#mayBeDatedLate = false;
     this.#clockStepDetector?.observe(
       clusterMs,
       wallMs,
+      storedAtMs,
       () => this.#candidateAtTargetTime ?? this.#captureCurrentState(),
     );
   }

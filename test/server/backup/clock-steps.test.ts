@@ -64,6 +64,29 @@ test('a restore to a time without a leader omits later writes, although the cloc
   expect((await at({ wallMs: last.wallMs + 30_000 })).revision).toBe(last.revision);
 });
 
+test.each([true, false])(
+  'a restore to an outage omits the writes of a node that returned with its clock behind (corrected later: %s)',
+  async (isCorrected) => {
+    const { at, clock, fakeCluster, one, copier, stepClock, write } = await createClockFixture({
+      hasOwnStoreClock: true,
+    });
+    const [, last] = await write(2);
+    await one.stop();
+    await clock.advance(60_000);
+    fakeCluster.pausedMs += 60_000;
+    fakeCluster.wallFrom -= 21 * dayMs;
+    copier();
+    await write(2);
+    if (isCorrected) await stepClock(21 * dayMs);
+    const [after] = await write(1);
+    expect(await at({ wallMs: last.wallMs + 30_000 })).toEqual({
+      revision: last.revision,
+      clockWarning: expect.stringContaining('set back'),
+    });
+    expect((await at(after)).revision).toBe(after.revision);
+  },
+);
+
 test('a restore by time detects that the clock was set back, even if a full copy was stored while the clock was wrong', async () => {
   const { clock, store, one, upkeep, write, stepClock, at } = await createClockFixture();
   const before = await write(3);

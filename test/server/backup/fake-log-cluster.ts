@@ -23,8 +23,10 @@ export class FakeLogCluster {
   epochStart = 0;
   /** Entries up to this index are compacted. */
   compacted = 0;
-  /** The wall time at cluster time 0. */
+  /** The wall time at the start of the test's clock. */
   wallFrom = Date.UTC(2026, 11, 1);
+  /** How long the cluster time has stood still. */
+  pausedMs = 0;
   readonly #clock;
   #n = 0;
 
@@ -55,7 +57,7 @@ export class FakeLogCluster {
   }
 
   append(payload) {
-    const time = Math.floor(this.#clock.now());
+    const time = Math.floor(this.#clock.now()) - this.pausedMs;
     const bytes = encodeEntry({ index: this.index + 1, term: this.term, time, ...payload });
     this.entries.push(bytes);
     this.states.push(apply(this.state, toChange(decodeEntry(bytes))).state);
@@ -102,13 +104,13 @@ export class FakeLogCluster {
         version: state.behaviourVersion,
         digest: formatStateDigest(state),
       }));
-    const clusterMs = Math.floor(this.#clock.now());
+    const nowMs = Math.floor(this.#clock.now());
     const about = {
       lineage,
       leads,
       clusterName: 'prod',
       committed: { index: this.index, term: this.term },
-      clock: { clusterMs, wallMs: this.wallFrom + clusterMs },
+      clock: { clusterMs: nowMs - this.pausedMs, wallMs: this.wallFrom + nowMs },
       digests,
       entries: [],
     };
