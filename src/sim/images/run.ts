@@ -22,6 +22,7 @@ const statusWithinMs = 60_000;
 const imageAgeMsMin = 3500;
 /** The manual lets an idle original issue keys for this long after its copy has taken the store. */
 const keysWindowMs = 2000;
+const keysUploadMs = 700;
 const faultsMs = 12_000;
 const restoreWaitMs = 3000;
 const weekMs = 7 * 86_400_000;
@@ -353,14 +354,18 @@ export class ImageRun extends Simulation {
     this.#storeOutages.push({ prefix, fromMs, toMs: fromMs + 2 * forMs + limits.storeTryMs });
   }
 
-  /** Returns the store to its current contents after `afterMs`. */
+  /** After `afterMs`, returns the store to the time at which it had the keys issued so far. */
   #rollBackStore({ memoryStore: { objects } }: SimStore, afterMs: number): void {
     this.#counts.storeRollbacks++;
-    const earlier = [...objects];
     const fromMs = this.world.nowMs;
+    const delayMs = Math.min(keysUploadMs, afterMs - 1);
+    let earlier = [...objects];
+    this.world.after(delayMs, () => {
+      earlier = [...objects];
+    });
     this.#storeOutages.push({ prefix: '', fromMs, toMs: fromMs + afterMs });
     this.world.after(afterMs, () => {
-      this.#trace(`the store returns to ${fromMs.toFixed(0)} ms`);
+      this.#trace(`the store returns to ${(fromMs + delayMs).toFixed(0)} ms`);
       objects.clear();
       for (const [name, object] of earlier) objects.set(name, object);
     });
