@@ -17,3 +17,22 @@ test('the clock pair of entries that are committed together dates the first of t
     15_993, 16_000,
   ]);
 });
+
+test('a follower that missed an election does not date the new term with the pair of the old one', () => {
+  let committedAtMs = 0;
+  const entries = [2, 4, 4].map((term, i) => ({ kind: 'noop', index: 1 + i, term, time: 100 }));
+  const feed = new Feed({
+    raft: { role: 'follower', term: 4, termAt: () => 0, sliceEntries: () => [] },
+    stateAge: { commitTracker: { committedAtMs: () => committedAtMs } },
+    applier: { state: { lineage: { epochId: '' } }, applied: entries[2] },
+    clock: { now: () => 0 },
+    wallMs: () => 16_000,
+  });
+  for (const entry of entries) {
+    committedAtMs = entry.index === 2 ? null : 0;
+    feed.recordCommitted([entry]);
+  }
+  const read = (index) => feed.readAfter({ epochId: '', index, term: 0 }, 1000, () => true).clock;
+  const pair = { clusterMs: 100, wallMs: 16_000 };
+  expect([0, 1, 2].map(read)).toEqual([pair, null, pair]);
+});

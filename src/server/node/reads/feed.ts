@@ -1,10 +1,4 @@
-import {
-  type ClusterTime,
-  type LogIndex,
-  limits,
-  logIndex,
-  nextIndex,
-} from '../../../base/index.ts';
+import { type LogIndex, limits, logIndex, nextIndex } from '../../../base/index.ts';
 import type { Entry, Position } from '../../../core/raft/index.ts';
 import { type DigestPoint, encodeEntry } from '../../../protocol/index.ts';
 import type { Applier } from '../applier.ts';
@@ -44,6 +38,7 @@ type FeedWaiter = { readonly index: LogIndex; readonly onCommitted: () => void }
 export class Feed {
   readonly #deps: FeedDeps;
   readonly #commitTimes = new CommitTimes();
+  #committedTerm = 0;
   readonly #waiters = new Set<FeedWaiter>();
   /** The lowest index that any reader waits for. */
   #lowestAwaitedIndex = Infinity;
@@ -138,6 +133,10 @@ export class Feed {
     const { stateAge, clock, raft, wallMs } = this.#deps;
     const last = entries.at(-1);
     if (last === undefined || wallMs === null) return;
+    // The cluster time has paused before a new term, so earlier records do not apply to it.
+    const next = entries.find(({ term }) => term > this.#committedTerm);
+    if (next !== undefined) this.#commitTimes.record(next.index, null);
+    this.#committedTerm = last.term;
     const nowMs = clock.now();
     const ownMs = last.term === raft.term ? nowMs : null;
     const atMs =
@@ -145,7 +144,10 @@ export class Feed {
     if (atMs === null) return;
     const first = entries.find(({ term }) => term === last.term) ?? last;
     const ageMs = nowMs - atMs + last.time - first.time;
-    this.#commitTimes.record(first.index, first.time, Math.round(wallMs() - ageMs));
+    this.#commitTimes.record(first.index, {
+      clusterMs: first.time,
+      wallMs: Math.round(wallMs() - ageMs),
+    });
   }
 
   /** Notifies waiting readers. Call after entries were applied. */
@@ -174,11 +176,8 @@ const emptyChunk = (outcome: FeedChunk['outcome']): FeedChunk => ({
 /** A cluster time and the wall-clock time at the same moment. */
 type ClockPair = { readonly clusterMs: number; readonly wallMs: number };
 
-/**
- * The cluster time and wall-clock time used to convert the timestamps of entries from index `from`
- * onwards.
- */
-type ClockRecord = ClockPair & { readonly firstIndex: LogIndex };
+/** The pair that converts the timestamps of entries from `firstIndex` onwards, or `null` if it is unknown. */
+type ClockRecord = { readonly firstIndex: LogIndex; readonly clock: ClockPair | null };
 
 /**
  * Smaller changes in the offset between the clocks are ignored, because a node learns of commits
@@ -196,13 +195,11 @@ const recordsMax = 256;
 class CommitTimes {
   readonly #records: ClockRecord[] = [];
 
-  /** Records the wall time of the entry at index `from`, which is stamped `clusterMs`. */
-  record(from: LogIndex, clusterMs: ClusterTime, wallMs: number): void {
-    const last = this.#records.at(-1);
-    const movedMs =
-      last === undefined ? Infinity : clockOffset({ clusterMs, wallMs }) - clockOffset(last);
-    if (Math.abs(movedMs) < offsetToleranceMs) return;
-    this.#records.push({ firstIndex: from, clusterMs, wallMs });
+  record(firstIndex: LogIndex, clock: ClockPair | null): void {
+    const last = this.#records.at(-1)?.clock;
+    if (last && clock && Math.abs(clockOffset(clock) - clockOffset(last)) < offsetToleranceMs)
+      return;
+    this.#records.push({ firstIndex, clock });
     if (this.#records.length > recordsMax) this.#records.shift();
   }
 
@@ -218,7 +215,7 @@ class CommitTimes {
     const note = this.#records.at(next < 0 ? -1 : next - 1);
     const validBeforeIndex = next < 0 ? Infinity : (this.#records[next]?.firstIndex ?? Infinity);
     if (next === 0 || note === undefined) return { clock: null, validBeforeIndex };
-    return { clock: { clusterMs: note.clusterMs, wallMs: note.wallMs }, validBeforeIndex };
+    return { clock: note.clock, validBeforeIndex };
   }
 }
 
