@@ -11,6 +11,8 @@ import {
 
 /** A client's write records the second in which a node received it. */
 const secondMs = 1000;
+/** Writes that waited for a leader are committed this soon after its election. */
+const backlogMs = 500;
 
 /**
  * Converts a cluster time to wall time, using the last recorded (cluster time, wall time) pair at
@@ -30,18 +32,23 @@ export function estimateClockPairs(
   known: readonly ClockPair[],
   latestWallMs: number,
 ): ClockPair[] {
-  const terms = new Map<number, { readonly clusterMs: number; readonly offsets: number[] }>();
+  const terms = new Map<
+    number,
+    { readonly clusterMs: number; readonly offsets: number[]; readonly backlog: number[] }
+  >();
   for (const entry of entries) {
-    const term = terms.get(entry.term) ?? { clusterMs: entry.time, offsets: [] };
+    const term = terms.get(entry.term) ?? { clusterMs: entry.time, offsets: [], backlog: [] };
     terms.set(entry.term, term);
     const seconds = entry.kind === 'command' ? decodeEnvelope(entry.bytes).wallSeconds : 0;
-    if (seconds > 0) term.offsets.push((seconds + 0.5) * secondMs - entry.time);
+    const samples = entry.time - term.clusterMs < backlogMs ? term.backlog : term.offsets;
+    if (seconds > 0) samples.push((seconds + 0.5) * secondMs - entry.time);
   }
   const offsetMax = Math.round(latestWallMs) - (entries.at(-1)?.time ?? 0);
   const estimates: ClockPair[] = [];
-  for (const { clusterMs, offsets } of terms.values()) {
-    // The median ignores a node with a wrong clock, and writes that waited for a leader.
-    const median = offsets.sort((a, b) => a - b)[offsets.length >> 1];
+  for (const { backlog, clusterMs, offsets } of terms.values()) {
+    // The median ignores a node with a wrong clock.
+    const samples = offsets.length > 0 ? offsets : backlog;
+    const median = samples.sort((a, b) => a - b)[samples.length >> 1];
     if (median === undefined) continue;
     const wallMs = Math.max(0, clusterMs + Math.min(median, offsetMax));
     const earlier = [...known, ...estimates].filter((pair) => pair.clusterMs <= clusterMs);
