@@ -6,7 +6,7 @@
  * from the clocks of different machines.
  */
 const stepMsMin = 1000;
-/** A smaller step back that lasts is taken for a correction. */
+/** A step back of this size indicates a wrong clock, whereas smaller ones are ordinary corrections. */
 const faultMsMin = 86_400_000;
 
 type Candidate = { readonly state: { readonly revision: number } };
@@ -24,8 +24,8 @@ type BackwardClockStep<State> = {
   stateBeforeStep: State | null;
   readonly clusterMs: number;
   /**
-   * The state at the step, unless the next entry was stored before the requested time. The step may
-   * hide an outage, because the cluster time stops during one.
+   * The state at the step, if the step may hide an outage that includes the requested time. The
+   * cluster time cannot reveal that, because it stops during an outage.
    */
   readonly stateAtStep: State | null;
 };
@@ -52,9 +52,10 @@ export class ClockStepDetector<State extends Candidate> {
     const previousMs = this.#wallMinusClusterTimeMs ?? offsetMs;
     this.#wallMinusClusterTimeMs = offsetMs;
     if (offsetMs - previousMs >= stepMsMin) this.#onForwardStep(previousMs, offsetMs);
+    const mayHideOutage = previousMs - offsetMs >= faultMsMin && storedAtMs > this.#targetWallMs;
     if (previousMs - offsetMs >= stepMsMin)
       this.#onBackwardStep(clusterMs, previousMs, offsetMs, () =>
-        storedAtMs > this.#targetWallMs ? current() : null,
+        mayHideOutage ? current() : null,
       );
     const step = this.#backwardStep;
     if (step !== null && clusterMs + step.offsetBeforeMs > this.#targetWallMs)
@@ -67,7 +68,7 @@ export class ClockStepDetector<State extends Candidate> {
    */
   chooseRestoreState(shown: State): { readonly chosen: State; readonly warning: string | null } {
     const step = this.#backwardStep;
-    const isStillBehind = step !== null && !step.undoesForwardStep && step.sizeMs >= faultMsMin;
+    const isStillBehind = step !== null && !step.undoesForwardStep;
     const earlier = step?.stateBeforeStep ?? (isStillBehind ? step.stateAtStep : null) ?? shown;
     if (step === null || earlier.state.revision >= shown.state.revision) {
       return { chosen: shown, warning: null };

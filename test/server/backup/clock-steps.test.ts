@@ -87,6 +87,26 @@ test.each([true, false])(
   },
 );
 
+test('a restore to an outage keeps the writes since an earlier small correction of the clock', async () => {
+  const { at, clock, copier, fakeCluster, one, stepClock, store, write } = await createClockFixture(
+    { hasOwnStoreClock: true },
+  );
+  await write(2);
+  await stepClock(-2000);
+  const last = (await write(3)).at(-1);
+  await one.stop();
+  await clock.advance(60_000);
+  fakeCluster.pausedMs += 60_000;
+  copier();
+  const [after] = await write(1);
+  // Merging gives old entries a late upload time.
+  for (const object of store.objects.values()) object.storedMs = after.wallMs;
+  expect(await at({ wallMs: last.wallMs + 30_000 })).toEqual({
+    revision: last.revision,
+    clockWarning: null,
+  });
+});
+
 test('a restore by time detects that the clock was set back, even if a full copy was stored while the clock was wrong', async () => {
   const { clock, store, one, upkeep, write, stepClock, at } = await createClockFixture();
   const before = await write(3);
