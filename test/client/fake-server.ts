@@ -1,9 +1,9 @@
-import { once } from 'node:events';
 import { createServer as createHttpServer, type Server as HttpServer } from 'node:http';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { connect } from '../../src/client/connect/index.ts';
+import { listenOnOwnPort } from '../support/free-addresses.ts';
 import type { FakeCluster } from './fake-cluster.ts';
 import type { FakeNode } from './fake-node.ts';
 
@@ -23,9 +23,7 @@ export async function serve(
   http: HttpServer = createHttpServer(),
 ): Promise<FakeServer> {
   const sockets = new WebSocketServer({ server: http, path: '/client', perMessageDeflate: false });
-  http.listen(0, '127.0.0.1');
-  await once(http, 'listening');
-  const address = `127.0.0.1:${(http.address() as AddressInfo).port}`;
+  const address = `127.0.0.1:${await listenOnOwnPort(http)}`;
   const node = cluster.node(address);
   sockets.on('connection', (socket: WebSocket) => {
     if (node.mood === 'down') return socket.terminate();
@@ -66,9 +64,7 @@ export async function silentPort(): Promise<{ address: string; close: () => Prom
     sockets.add(socket);
     socket.on('error', () => undefined);
   });
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const address = `127.0.0.1:${await listenOnOwnPort(server)}`;
   const close = async (): Promise<void> => {
     for (const socket of sockets) socket.destroy();
     await new Promise((done) => server.close(done));

@@ -11,13 +11,14 @@ import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
 import { readFlags } from '../../../src/cli/arguments/flags.ts';
 import { createChecks } from '../../../src/cli/run/checks.ts';
 import { runFlags } from '../../../src/cli/run/flags.ts';
+import { findFreePort } from '../../support/free-addresses.ts';
 import { hasPrograms } from '../../support/programs.ts';
 import { pickColumns } from '../../support/scale.ts';
 import { createTestRun, until } from './runs.ts';
 
 async function listen(port = 0, host = 'localhost') {
-  const server = createServer((socket) => socket.destroy()).listen(port, host);
-  await once(server, 'listening');
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen(port || (await findFreePort()), host), 'listening');
   onTestFinished(() => void server.close());
   return { server, port: server.address().port };
 }

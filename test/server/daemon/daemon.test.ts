@@ -12,7 +12,8 @@ import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
-import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
+import { getBoundAddress } from '../../../src/io/system/index.ts';
+import { listenOnOwnPort } from '../../support/free-addresses.ts';
 import { pickColumns, scale } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
 import { read, slots, TestNodes } from './support/test-nodes.ts';
@@ -23,7 +24,7 @@ afterEach(() => nodes.end());
 /** Returns an address that is in use. */
 async function takenAddress(): Promise<{ address: string; free: () => void }> {
   const server = createServer();
-  await listenOn(server, '127.0.0.1:0');
+  await listenOnOwnPort(server);
   return { address: getBoundAddress(server), free: () => server.close() };
 }
 

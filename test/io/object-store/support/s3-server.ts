@@ -2,8 +2,8 @@
 // (minio.ts).
 import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { compareText } from '../../../../src/base/index.ts';
+import { listenOnOwnPort } from '../../../support/free-addresses.ts';
 
 export type S3Request = {
   readonly method: string;
@@ -178,9 +178,8 @@ export async function s3Server(bucket = 'backups'): Promise<S3Server> {
       response.writeHead(404).end('<Error><Code>NoSuchBucket</Code></Error>');
     });
   });
-  await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve));
   const server: S3Server = {
-    endpoint: `http://127.0.0.1:${(http.address() as AddressInfo).port}`,
+    endpoint: `http://127.0.0.1:${await listenOnOwnPort(http)}`,
     objects,
     asked: [],
     fault: () => undefined,

@@ -16,6 +16,7 @@ import type { PeerFrame } from '../../../../src/protocol/index.ts';
 import { rejectSocket } from '../../../../src/server/api/listeners/http-server.ts';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { PeerTransport, peerUrlPath } from '../../../../src/server/peer/websocket/index.ts';
+import { findFreePort } from '../../../support/free-addresses.ts';
 import { rejectUnknownOptions, splitNames } from '../../../support/options.ts';
 
 export const nodeA = nodeId('NODEAAAAAAAAAAAA');
@@ -146,11 +147,11 @@ export class TestPeer {
       createHandshakeReport: () => this.report,
       onHandshakeReport: (peer, _, report) => this.reported(peer, report),
     });
-    await this.listen(port);
+    await this.listen(port || (await findFreePort()));
     return this;
   }
 
-  async listen(port = 0): Promise<void> {
+  async listen(port: number): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject);
       this.#server.listen(port, '127.0.0.1', resolve);

@@ -8,18 +8,14 @@ import {
   request,
   type Server,
 } from 'node:http';
-import {
-  type AddressInfo,
-  connect,
-  createServer as createPlainServer,
-  type Socket,
-} from 'node:net';
+import { connect, createServer as createPlainServer, type Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { HttpProxy, type ProxyDeps } from '../../../../../src/agent/gateway/proxy/proxy.ts';
 import { proxyTimeouts } from '../../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../../src/base/index.ts';
 import { systemClock } from '../../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
+import { findFreePort, listenOnOwnPort } from '../../../../support/free-addresses.ts';
 import { rejectUnknownOptions, splitNames } from '../../../../support/options.ts';
 import { FakeServiceDirectory } from './directory.ts';
 
@@ -53,14 +49,6 @@ export async function startProxy(parts: Partial<ProxyDeps> = {}): Promise<Proxie
   return { proxy, directory, port: Number(address.split(':')[1]) };
 }
 
-const listening = async (
-  server: Server | ReturnType<typeof createPlainServer>,
-): Promise<number> => {
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  return (server.address() as AddressInfo).port;
-};
-
 /** Starts an HTTP instance. */
 export async function instance(answer: RequestListener): Promise<{ port: number; server: Server }> {
   const server = createServer({ maxHeaderSize: 2 * limits.proxyHeadBytesMax }, answer);
@@ -68,7 +56,7 @@ export async function instance(answer: RequestListener): Promise<{ port: number;
     server.close();
     server.closeAllConnections();
   });
-  return { port: await listening(server), server };
+  return { port: await listenOnOwnPort(server), server };
 }
 
 /** Starts a TCP instance that passes each connection to the test. */
@@ -83,17 +71,11 @@ export async function rawInstance(onConnection: (socket: Socket) => void): Promi
     server.close();
     for (const socket of sockets) socket.destroy();
   });
-  return listening(server);
+  return listenOnOwnPort(server);
 }
 
 /** Returns a port on which nothing listens. */
-export async function closedPort(): Promise<number> {
-  const server = createPlainServer();
-  const port = await listening(server);
-  server.close();
-  await once(server, 'close');
-  return port;
-}
+export const closedPort = findFreePort;
 
 export type TestResponse = {
   readonly status: number;
