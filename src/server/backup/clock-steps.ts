@@ -1,5 +1,7 @@
 // After the wall clock is set back, the same time occurs twice. A restore to that time then has two
-// candidate states: one from before the clock change and one from after it.
+// candidate states: one from before the clock change and one from after it. A clock that is behind
+// can also hide an outage, because the cluster time stops between two terms.
+import { isAhead } from './store-clock.ts';
 
 /**
  * The smallest difference that counts as a clock change. Smaller ones come from commit delays and
@@ -10,6 +12,16 @@ const stepMsMin = 1000;
 const faultMsMin = 86_400_000;
 
 type Candidate = { readonly state: { readonly revision: number } };
+
+/** An entry that is about to be applied. */
+type ClockReading = {
+  readonly clusterMs: number;
+  readonly wallMs: number;
+  readonly storedAtMs: number;
+  readonly isNewTerm: boolean;
+  /** The revision before the entry. */
+  readonly revision: number;
+};
 
 type BackwardClockStep<State> = {
   /** Wall time minus cluster time before the step. */
@@ -23,22 +35,24 @@ type BackwardClockStep<State> = {
   /** The state at the requested time, according to the clock before the step. */
   stateBeforeStep: State | null;
   readonly clusterMs: number;
-  /**
-   * The state at the step, if the step may hide an outage that includes the requested time. The
-   * cluster time cannot reveal that, because it stops during an outage.
-   */
+  /** The state at the step, if the step may hide an outage that includes the requested time. */
   readonly stateAtStep: State | null;
 };
 
 /**
- * Detects backward steps of the wall clock while a point-in-time restore replays the log. It
- * compares the wall time with cluster time, which never goes back.
+ * Detects steps of the wall clock while a point-in-time restore replays the log. It compares the wall
+ * time with cluster time, which never goes back.
  */
 export class ClockStepDetector<State extends Candidate> {
+  /** True if the clock skipped the requested time in a step whose cause may precede the replay. */
+  needsEarlierStart = false;
   readonly #targetWallMs: number;
   #wallMinusClusterTimeMs: number | null;
   #offsetBeforeForwardStepMs = Number.NaN;
   #backwardStep: BackwardClockStep<State> | null = null;
+  #termStart: ClockReading | null = null;
+  /** The revision before an outage that a step forward suggests, but does not prove. */
+  #revisionBeforeOutage: number | null = null;
 
   /** @param wallClockOffsetMs wall time minus cluster time of the initial state, or `null` if unknown. */
   constructor(targetWallMs: number, wallClockOffsetMs: number | null) {
@@ -46,17 +60,21 @@ export class ClockStepDetector<State extends Candidate> {
     this.#wallMinusClusterTimeMs = wallClockOffsetMs;
   }
 
-  /** Call before applying an entry that was committed at `clusterMs`, when the clock showed `wallMs`. */
-  observe(clusterMs: number, wallMs: number, storedAtMs: number, current: () => State): void {
+  observe(reading: ClockReading, current: () => State): void {
+    const { clusterMs, isNewTerm, storedAtMs, wallMs } = reading;
     const offsetMs = wallMs - clusterMs;
     const previousMs = this.#wallMinusClusterTimeMs ?? offsetMs;
     this.#wallMinusClusterTimeMs = offsetMs;
-    if (offsetMs - previousMs >= stepMsMin) this.#onForwardStep(previousMs, offsetMs);
-    const mayHideOutage = previousMs - offsetMs >= faultMsMin && storedAtMs > this.#targetWallMs;
-    if (previousMs - offsetMs >= stepMsMin)
+    if (isNewTerm) this.#termStart = reading;
+    if (offsetMs - previousMs >= stepMsMin) this.#onForwardStep(reading, previousMs, offsetMs);
+    if (previousMs - offsetMs >= stepMsMin) {
+      // An upload before the requested time rules out an outage, unless the store's clock went back too.
+      const mayBeLater =
+        storedAtMs > this.#targetWallMs || isAhead(clusterMs + previousMs, storedAtMs);
       this.#onBackwardStep(clusterMs, previousMs, offsetMs, () =>
-        mayHideOutage ? current() : null,
+        isNewTerm && mayBeLater ? current() : null,
       );
+    }
     const step = this.#backwardStep;
     if (step !== null && clusterMs + step.offsetBeforeMs > this.#targetWallMs)
       step.stateBeforeStep ??= current();
@@ -68,10 +86,13 @@ export class ClockStepDetector<State extends Candidate> {
    */
   chooseRestoreState(shown: State): { readonly chosen: State; readonly warning: string | null } {
     const step = this.#backwardStep;
-    const isStillBehind = step !== null && !step.undoesForwardStep;
-    const earlier = step?.stateBeforeStep ?? (isStillBehind ? step.stateAtStep : null) ?? shown;
-    if (step === null || earlier.state.revision >= shown.state.revision) {
-      return { chosen: shown, warning: null };
+    const isStillWrong = step !== null && !step.undoesForwardStep && step.sizeMs >= faultMsMin;
+    const earlier = step?.stateBeforeStep ?? (isStillWrong ? step.stateAtStep : null) ?? shown;
+    const { revision } = shown.state;
+    if (step === null || earlier.state.revision >= revision) {
+      const other = this.#revisionBeforeOutage ?? revision;
+      const warning = `the clock skipped this time, which may lie in an outage: using revision ${revision}; for the state before the outage use --at ${other}`;
+      return { chosen: shown, warning: other < revision ? warning : null };
     }
     // A restore usually undoes a mistake, so the earlier state is the safer guess.
     const [chosen, other] = step.undoesForwardStep ? [shown, earlier] : [earlier, shown];
@@ -80,11 +101,19 @@ export class ClockStepDetector<State extends Candidate> {
     return { chosen, warning };
   }
 
-  #onForwardStep(fromMs: number, toMs: number): void {
-    const step = this.#backwardStep;
+  #onForwardStep({ clusterMs, isNewTerm }: ClockReading, fromMs: number, toMs: number): void {
+    const [step, termStart, targetMs] = [this.#backwardStep, this.#termStart, this.#targetWallMs];
     const endsStep = step !== null && toMs > step.offsetBeforeMs - stepMsMin;
-    if (endsStep && step.clusterMs + toMs > this.#targetWallMs)
-      step.stateBeforeStep ??= step.stateAtStep;
+    if (endsStep && step.stateAtStep !== null && step.clusterMs + toMs > targetMs) {
+      // At the start of a term, a small step may be an outage instead of a correction.
+      if (!isNewTerm || step.sizeMs >= faultMsMin) step.stateBeforeStep = step.stateAtStep;
+      else this.#revisionBeforeOutage = step.stateAtStep.state.revision;
+    } else if (clusterMs + fromMs <= targetMs && clusterMs + toMs > targetMs) {
+      this.needsEarlierStart = termStart === null || toMs - fromMs >= faultMsMin;
+      // The clock may have stood still during an outage, but a suspended machine looks the same.
+      if (!isNewTerm && termStart !== null && termStart.clusterMs + toMs > targetMs)
+        this.#revisionBeforeOutage = termStart.revision;
+    }
     if (endsStep && step.stateBeforeStep === null) this.#backwardStep = null;
     this.#offsetBeforeForwardStepMs = endsStep ? Number.NaN : fromMs;
   }
@@ -97,6 +126,7 @@ export class ClockStepDetector<State extends Candidate> {
   ): void {
     const undoesForwardStep = Math.abs(toMs - this.#offsetBeforeForwardStepMs) < stepMsMin;
     this.#offsetBeforeForwardStepMs = Number.NaN;
+    if (undoesForwardStep) this.#revisionBeforeOutage = null;
     if (this.#backwardStep?.undoesForwardStep === false) return;
     // If the step corrected an earlier step forward, only the times that the clock showed twice are
     // ambiguous.

@@ -56,6 +56,8 @@ export type RestoredState = {
   readonly damageWarnings: readonly string[];
   /** Explains why the requested time may also mean another state. `null` if it is unambiguous. */
   readonly clockWarning: string | null;
+  /** See `ClockStepDetector`. */
+  readonly needsEarlierStart?: boolean;
 };
 
 export type RestoreDeps = BackupStore &
@@ -94,9 +96,9 @@ export async function restore(
   const fulls = redateFullCopies(await listFullCopies(deps.store, lineage), storeNowMs);
   const result = await restoreFrom({ ...deps, storeNowMs }, lineage, fulls, target);
   if (target.kind !== 'time') return result;
-  const { index } = result.lastEntry;
-  const isFullCopy = fulls.some((full) => full.index === index && full.wallMs <= target.wallMs);
-  if (!isFullCopy) return result;
+  const index = fulls.findLast((full) => full.wallMs <= target.wallMs)?.index;
+  if (index === undefined || !(index === result.lastEntry.index || result.needsEarlierStart))
+    return result;
   // The timestamp of a full copy may come from a clock that was set back. That can only be detected
   // by replaying the log from an earlier full copy.
   const earlierFulls = fulls.filter((full) => full.index < index);
@@ -383,8 +385,11 @@ class LogReplay {
         next === null ? this.#candidateAtTargetTime : await this.#applyIncrement(next, target);
     }
     result ??= this.#candidateAtTargetTime ?? this.#captureCurrentState();
-    const choice = this.#clockStepDetector?.chooseRestoreState(result);
-    if (choice !== undefined) result = { ...choice.chosen, clockWarning: choice.warning };
+    if (this.#clockStepDetector !== null) {
+      const { needsEarlierStart } = this.#clockStepDetector;
+      const { chosen, warning } = this.#clockStepDetector.chooseRestoreState(result);
+      result = { ...chosen, clockWarning: warning, needsEarlierStart };
+    }
     if (result.lastEntry.index === 0) throw tooEarlyError(this.#listing.increments, target);
     await this.#verifyResult(result);
     const { revision } = result.state;
@@ -594,7 +599,7 @@ class LogReplay {
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
       const { entry } = datedEntries[at] as DatedEntry;
       const shownMs = this.#correctClockAhead(datedEntries, at, increment.storedAtMs);
-      if (shownMs !== null) this.#observeClock(entry.time, shownMs, increment.storedAtMs);
+      if (shownMs !== null) this.#observeClock(entry, shownMs, increment.storedAtMs);
       if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       // Keep the time monotonic, because the clocks of different machines differ slightly.
       const wasAhead =
@@ -649,13 +654,12 @@ class LogReplay {
     return Math.max(earliestMs, uploadMs - (entries.at(-1) as DatedEntry).entry.time + entry.time);
   }
 
-  #observeClock(clusterMs: number, wallMs: number, storedAtMs: number): void {
+  #observeClock({ term, time }: Entry, wallMs: number, storedAtMs: number): void {
     if (this.#mayBeDatedLate) this.#lastAppliedWallMs = Math.min(this.#lastAppliedWallMs, wallMs);
     this.#mayBeDatedLate = false;
+    const isNewTerm = term !== this.#lastAppliedEntry.term;
     this.#clockStepDetector?.observe(
-      clusterMs,
-      wallMs,
-      storedAtMs,
+      { clusterMs: time, wallMs, storedAtMs, isNewTerm, revision: this.#state.revision },
       () => this.#candidateAtTargetTime ?? this.#captureCurrentState(),
     );
   }

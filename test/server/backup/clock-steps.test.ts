@@ -64,46 +64,118 @@ test('a restore to a time without a leader omits later writes, although the cloc
   expect((await at({ wallMs: last.wallMs + 30_000 })).revision).toBe(last.revision);
 });
 
-test.each([true, false])(
-  'a restore to an outage omits the writes of a node that returned with its clock behind (corrected later: %s)',
-  async (isCorrected) => {
-    const { at, clock, fakeCluster, one, copier, stepClock, write } = await createClockFixture({
-      hasOwnStoreClock: true,
-    });
-    const [, last] = await write(2);
-    await one.stop();
-    await clock.advance(60_000);
-    fakeCluster.pausedMs += 60_000;
-    fakeCluster.wallFrom -= 21 * dayMs;
-    copier();
-    await write(2);
-    if (isCorrected) await stepClock(21 * dayMs);
+describe.each([true, false])('an outage (the store has its own clock: %s)', (hasOwnStoreClock) => {
+  /** Writes before and after an outage of an hour, from which the node returns `behindMs` behind. */
+  async function withOutage(behindMs) {
+    const fixture = await createClockFixture({ hasOwnStoreClock });
+    const { clock, copier, fakeCluster, write } = fixture;
+    let { one } = fixture;
+    const restart = async (downMs, stepMs) => {
+      await one.stop();
+      await clock.advance(downMs);
+      fakeCluster.pausedMs += downMs;
+      fakeCluster.wallFrom += stepMs;
+      fakeCluster.term++;
+      ({ one } = copier());
+    };
+    const [first, last] = await write(2);
+    await restart(hourMs, -behindMs);
+    const returned = (await write(3)).at(-1);
+    const during = { wallMs: last.wallMs + hourMs / 2 };
+    return { ...fixture, restart, stop: () => one.stop(), first, last, returned, during };
+  }
+  const setBack = expect.stringContaining('set back');
+  const namesRevision = ({ revision }) => expect.stringMatching(`outage use --at ${revision}$`);
+
+  test.each([
+    [2 * hourMs, 'while it runs'],
+    [21 * dayMs, 'while it runs'],
+    [21 * dayMs, 'by a restart'],
+    [21 * dayMs, 'never'],
+  ])(
+    'omits later writes if the clock returns %i ms behind, and is corrected %s',
+    async (ms, how) => {
+      const { at, during, first, last, restart, stepClock, write } = await withOutage(ms);
+      if (how === 'while it runs') await stepClock(ms);
+      if (how === 'by a restart') await restart(1000, ms);
+      const [after] = await write(1);
+      expect(await at(during)).toEqual({ revision: last.revision, clockWarning: setBack });
+      if (how === 'never') return;
+      expect((await at({ wallMs: last.wallMs + 2000 })).revision).toBe(last.revision);
+      for (const moment of [first, after])
+        expect((await at(moment)).revision).toBe(moment.revision);
+      expect((await at(after)).clockWarning).toBe(null);
+    },
+  );
+
+  test.each([
+    [hourMs, 'while it runs'],
+    [0.75 * hourMs, 'while it runs'],
+    [2 * hourMs, 'by a restart'],
+  ])('names both states if a clock %i ms behind is corrected %s', async (ms, how) => {
+    const { at, during, first, last, restart, returned, stepClock, write } = await withOutage(ms);
+    await (how === 'by a restart' ? restart(1000, ms) : stepClock(ms));
     const [after] = await write(1);
+    expect(await at(during)).toEqual({
+      revision: returned.revision,
+      clockWarning: namesRevision(last),
+    });
+    for (const { revision, wallMs } of [first, after])
+      expect(await at({ wallMs })).toEqual({ revision, clockWarning: null });
+  });
+
+  test.each([0, 1])(
+    'is found before a full copy that was stored while the clock was behind, %i terms later',
+    async (terms) => {
+      const fixture = await withOutage(21 * dayMs);
+      const { at, clock, copier, during, fakeCluster, last, stepClock, store, write } = fixture;
+      await fixture.stop();
+      const scheduler = fixture.upkeep();
+      await clock.advance(26 * hourMs);
+      scheduler.stop();
+      expect(fullCopyNames(store)).toHaveLength(1);
+      fakeCluster.term += terms;
+      copier();
+      await write(1);
+      await stepClock(21 * dayMs);
+      await write(1);
+      expect(await at(during)).toEqual({ revision: last.revision, clockWarning: setBack });
+    },
+  );
+
+  test('with a correct clock causes no warning, although the clock is later set forward', async () => {
+    const { at, during, last, returned, stepClock, write } = await withOutage(0);
+    await stepClock(2000);
+    const [after] = await write(1);
+    const skipped = { ...returned, wallMs: returned.wallMs + 2000 };
+    for (const { revision, wallMs } of [{ ...last, ...during }, returned, skipped])
+      expect(await at({ wallMs })).toEqual({ revision, clockWarning: null });
+    expect((await at({ wallMs: after.wallMs + 2000 })).clockWarning).toBe(null);
+  });
+
+  test('keeps the writes since an earlier small correction of the clock', async () => {
+    const { at, restart, stepClock, store, write } = await withOutage(0);
+    await stepClock(-2000);
+    const last = (await write(3)).at(-1);
+    await restart(60_000, 0);
+    const [after] = await write(1);
+    // Merging gives old entries a late upload time.
+    for (const object of store.objects.values()) object.storedMs = after.wallMs;
     expect(await at({ wallMs: last.wallMs + 30_000 })).toEqual({
       revision: last.revision,
-      clockWarning: expect.stringContaining('set back'),
+      clockWarning: null,
     });
-    expect((await at(after)).revision).toBe(after.revision);
-  },
-);
+  });
 
-test('a restore to an outage keeps the writes since an earlier small correction of the clock', async () => {
-  const { at, clock, copier, fakeCluster, one, stepClock, store, write } = await createClockFixture(
-    { hasOwnStoreClock: true },
-  );
-  await write(2);
-  await stepClock(-2000);
-  const last = (await write(3)).at(-1);
-  await one.stop();
-  await clock.advance(60_000);
-  fakeCluster.pausedMs += 60_000;
-  copier();
-  const [after] = await write(1);
-  // Merging gives old entries a late upload time.
-  for (const object of store.objects.values()) object.storedMs = after.wallMs;
-  expect(await at({ wallMs: last.wallMs + 30_000 })).toEqual({
-    revision: last.revision,
-    clockWarning: null,
+  test('is not suspected if the next leader has a clock that is slightly behind', async () => {
+    const { at, restart, store, write } = await withOutage(0);
+    await restart(100, -10_000);
+    const last = (await write(3)).at(-1);
+    for (const object of store.objects.values()) object.storedMs = last.wallMs + hourMs;
+    expect(await at({ wallMs: last.wallMs + 1000 })).toEqual({
+      revision: last.revision,
+      clockWarning: null,
+    });
   });
 });
 
