@@ -204,6 +204,29 @@ test('an upload during a rollback of the store leaves no object that would block
   await expectRestores(copy);
 });
 
+test.each(['entries', 'a full copy'])(
+  'an idle cluster notices its copy, although a rollback erased the continuation during the upload of %s',
+  async (what) => {
+    const { clock, copy, first, store, expectRestores, startCopier } = await withImage();
+    await clock.advance(1000);
+    const earlier = new Set(store.objects.keys());
+    copy.term++;
+    copy.set('/staging');
+    if (what === 'a full copy') copy.compacted = copy.index;
+    store.chooseFault = (call) => {
+      const erased = continuationNames(store).filter((name) => !earlier.has(name));
+      if (call !== 'create' || erased.length === 0) return null;
+      store.objects.delete(erased[0]);
+      store.chooseFault = () => null;
+      return null;
+    };
+    const second = startCopier(copy);
+    await clock.advance(limits.backupContinuationCheckMs + 3000);
+    expect([sideOf(first), sideOf(second)]).toEqual(['diverged', 'stored']);
+    await expectRestores(copy);
+  },
+);
+
 test('a standby copier of the stored cluster reports its side, and returns to standby', async () => {
   const { clock, original, copy, busy, startCopier } = await withImage();
   const standby = startCopier(original, { leads: false }, { address: 'b:1' });

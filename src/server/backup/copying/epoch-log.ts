@@ -57,6 +57,8 @@ export class EpochLog {
   #baseName: string | null = null;
   /** The last stored index when the end was read. It exceeds `storedIndex` while a gap is being filled. */
   #lastListedIndex = 0;
+  /** The index of the end that was last read from the store. A copy's history forks there. */
+  #verifiedEndIndex = -1;
   /** Replaced whenever the end is read, because earlier fences may not be in the store. */
   #fences = new VersionFences();
 
@@ -106,6 +108,7 @@ export class EpochLog {
     this.#baseName = baseName;
     this.#lastListedIndex = last.lastEntry.index;
     this.storedIndex = end.lastEntry.index;
+    this.#verifiedEndIndex = end.lastEntry.index;
     return end;
   }
 
@@ -134,6 +137,11 @@ export class EpochLog {
       return false;
     this.#continuationCheckedAtMs = nowMs;
     return this.#exists(continuationName(this.lineage, end.lastEntry.index + 1));
+  }
+
+  /** A rollback during an upload can erase its continuation, which the original of a copy must find. */
+  async #isClaimMissing(afterIndex: number): Promise<boolean> {
+    return !(await unlessArchived(this.#exists(continuationName(this.lineage, afterIndex + 1))));
   }
 
   async #exists(name: string): Promise<boolean> {
@@ -172,6 +180,8 @@ export class EpochLog {
       });
       return null;
     }
+    if (index === this.#verifiedEndIndex && (await this.#isClaimMissing(index)))
+      await this.history.claimEntries(response, index, isStopping, signal);
     this.#baseName ??= uploaded.objectName;
     this.#uploadedAtMs = clock.now();
     this.#listingStartIndex = index + 1;
@@ -215,6 +225,8 @@ export class EpochLog {
       await this.history.claimFullCopy(nodeState, after, meta, signal);
       return dateAfter(this.#deps.store, end.lastEntryWallMs, await node.dateState(meta, signal));
     });
+    if (await this.#isClaimMissing(after))
+      await this.history.claimFullCopy(nodeState, after, stored.meta, signal);
     const { index, term } = stored.meta;
     logger.info(
       { after, index },
