@@ -1,20 +1,22 @@
-// After the wall clock is set back, the same time occurs twice. A restore to that time then has two
-// candidate states: one from before the clock change and one from after it. A clock that is behind
-// can also hide an outage, because the cluster time stops between two terms.
-import { isAhead } from './store-clock.ts';
+// Finds the periods in which the wall clock was wrong, for a restore by time. A correct clock keeps
+// its offset from the cluster time within a term. Between two terms, the offset grows by the length
+// of the outage. So a step back always starts or ends an error, and a step forward matches it.
 
 /**
  * The smallest difference that counts as a clock change. Smaller ones come from commit delays and
  * from the clocks of different machines.
  */
 const stepMsMin = 1000;
-/** A step back of this size indicates a wrong clock, whereas smaller ones are ordinary corrections. */
+/** A step of this size indicates a wrong clock, whereas smaller ones may be ordinary corrections. */
 const faultMsMin = 86_400_000;
-
-type Candidate = { readonly state: { readonly revision: number } };
+/** A clock counts as correct once it has run for the size of its step and this much longer. */
+const settleMs = 600_000;
+/** A store's clock may be this far behind without causing a warning. */
+const storeSkewMsMax = 600_000;
 
 /** An entry that is about to be applied. */
-type ClockReading = {
+export type ClockReading = {
+  readonly index: number;
   readonly clusterMs: number;
   readonly wallMs: number;
   readonly storedAtMs: number;
@@ -23,121 +25,137 @@ type ClockReading = {
   readonly revision: number;
 };
 
-type BackwardClockStep<State> = {
-  /** Wall time minus cluster time before the step. */
-  readonly offsetBeforeMs: number;
-  readonly sizeMs: number;
-  /**
-   * True if this step back undid the preceding step forward, so that the clock is probably correct
-   * afterwards.
-   */
-  readonly undoesForwardStep: boolean;
-  /** The state at the requested time, according to the clock before the step. */
-  stateBeforeStep: State | null;
-  readonly clusterMs: number;
-  /** The state at the step, if the step may hide an outage that includes the requested time. */
-  readonly stateAtStep: State | null;
-};
+/** Returns the wall time that a replay uses for an entry. */
+export type DateEntry = (reading: ClockReading) => number;
 
-/**
- * Detects steps of the wall clock while a point-in-time restore replays the log. It compares the wall
- * time with cluster time, which never goes back.
- */
-export class ClockStepDetector<State extends Candidate> {
-  /** True if the clock skipped the requested time in a step whose cause may precede the replay. */
+/** Consecutive entries of one term with one offset, described by the first. */
+type Span = ClockReading & { offsetMs: number; lastClusterMs: number };
+
+/** Records the clock during one replay, and then tells how to date the entries instead. */
+export class ClockHistory {
+  readonly #targetMs: number;
+  readonly #spans: Span[] = [];
+  /** The revision when the clock first passed the requested time. */
+  #firstRevision: number | null = null;
+  #largestStepBackMs = 0;
+  /** What a step forward over the requested time may mean, if no step back matches it. */
+  #jump: { readonly revisionBeforeTerm: number } | 'ahead' | null = null;
+  /** True if a step may match one from before the replay. `findCorrections` sets it. */
   needsEarlierStart = false;
-  readonly #targetWallMs: number;
-  #wallMinusClusterTimeMs: number | null;
-  #offsetBeforeForwardStepMs = Number.NaN;
-  #backwardStep: BackwardClockStep<State> | null = null;
-  #termStart: ClockReading | null = null;
-  /** The revision before an outage that a step forward suggests, but does not prove. */
-  #revisionBeforeOutage: number | null = null;
 
-  /** @param wallClockOffsetMs wall time minus cluster time of the initial state, or `null` if unknown. */
-  constructor(targetWallMs: number, wallClockOffsetMs: number | null) {
-    this.#targetWallMs = targetWallMs;
-    this.#wallMinusClusterTimeMs = wallClockOffsetMs;
+  constructor(targetMs: number) {
+    this.#targetMs = targetMs;
   }
 
-  observe(reading: ClockReading, current: () => State): void {
-    const { clusterMs, isNewTerm, storedAtMs, wallMs } = reading;
-    const offsetMs = wallMs - clusterMs;
-    const previousMs = this.#wallMinusClusterTimeMs ?? offsetMs;
-    this.#wallMinusClusterTimeMs = offsetMs;
-    if (isNewTerm) this.#termStart = reading;
-    if (offsetMs - previousMs >= stepMsMin) this.#onForwardStep(reading, previousMs, offsetMs);
-    if (previousMs - offsetMs >= stepMsMin) {
-      // An upload before the requested time rules out an outage, unless the store's clock went back too.
-      const mayBeLater =
-        storedAtMs > this.#targetWallMs || isAhead(clusterMs + previousMs, storedAtMs);
-      this.#onBackwardStep(clusterMs, previousMs, offsetMs, () =>
-        isNewTerm && mayBeLater ? current() : null,
-      );
-    }
-    const step = this.#backwardStep;
-    if (step !== null && clusterMs + step.offsetBeforeMs > this.#targetWallMs)
-      step.stateBeforeStep ??= current();
-  }
+  readonly record: DateEntry = (reading) => {
+    const { clusterMs, isNewTerm, revision, wallMs } = reading;
+    const [last, offsetMs] = [this.#spans.at(-1), wallMs - clusterMs];
+    if (clusterMs + Math.max(offsetMs, last?.offsetMs ?? offsetMs) > this.#targetMs)
+      this.#firstRevision ??= revision;
+    if (last?.offsetMs === offsetMs && !isNewTerm) last.lastClusterMs = clusterMs;
+    else this.#spans.push({ ...reading, offsetMs, lastClusterMs: clusterMs });
+    return wallMs;
+  };
 
   /**
-   * Chooses between `shown`, the state that the recorded times select, and the other candidate.
-   * Returns a warning if the choice is ambiguous.
+   * Returns no correction if the clock needs none, and two if outages hide the size of its error. The
+   * first gives the earlier state, which is the safer guess, because a restore usually undoes a mistake.
    */
-  chooseRestoreState(shown: State): { readonly chosen: State; readonly warning: string | null } {
-    const step = this.#backwardStep;
-    const isStillWrong = step !== null && !step.undoesForwardStep && step.sizeMs >= faultMsMin;
-    const earlier = step?.stateBeforeStep ?? (isStillWrong ? step.stateAtStep : null) ?? shown;
-    const { revision } = shown.state;
-    if (step === null || earlier.state.revision >= revision) {
-      const other = this.#revisionBeforeOutage ?? revision;
-      const warning = `the clock skipped this time, which may lie in an outage: using revision ${revision}; for the state before the outage use --at ${other}`;
-      return { chosen: shown, warning: other < revision ? warning : null };
-    }
-    // A restore usually undoes a mistake, so the earlier state is the safer guess.
-    const [chosen, other] = step.undoesForwardStep ? [shown, earlier] : [earlier, shown];
-    const seconds = Math.round(step.sizeMs / 1000);
-    const warning = `the clock was set back by ${seconds} s, so this time is ambiguous: using revision ${chosen.state.revision}; for the other candidate use --at ${other.state.revision}`;
-    return { chosen, warning };
+  findCorrections(): DateEntry[] {
+    const [late, early] = [this.#correct(true), this.#correct(false)];
+    this.#findJumpOverTarget(late);
+    if (this.#largestStepBackMs === 0) return [];
+    const isCertain = late.every(({ offsetMs }, at) => offsetMs === early[at]?.offsetMs);
+    return (isCertain ? [late] : [late, early]).map(dateBySpans);
   }
 
-  #onForwardStep({ clusterMs, isNewTerm }: ClockReading, fromMs: number, toMs: number): void {
-    const [step, termStart, targetMs] = [this.#backwardStep, this.#termStart, this.#targetWallMs];
-    const endsStep = step !== null && toMs > step.offsetBeforeMs - stepMsMin;
-    if (endsStep && step.stateAtStep !== null && step.clusterMs + toMs > targetMs) {
-      // At the start of a term, a small step may be an outage instead of a correction.
-      if (!isNewTerm || step.sizeMs >= faultMsMin) step.stateBeforeStep = step.stateAtStep;
-      else this.#revisionBeforeOutage = step.stateAtStep.state.revision;
-    } else if (clusterMs + fromMs <= targetMs && clusterMs + toMs > targetMs) {
-      this.needsEarlierStart = termStart === null || toMs - fromMs >= faultMsMin;
-      // The clock may have stood still during an outage, but a suspended machine looks the same.
-      if (!isNewTerm && termStart !== null && termStart.clusterMs + toMs > targetMs)
-        this.#revisionBeforeOutage = termStart.revision;
-    }
-    if (endsStep && step.stateBeforeStep === null) this.#backwardStep = null;
-    this.#offsetBeforeForwardStepMs = endsStep ? Number.NaN : fromMs;
+  /** Returns a warning if the requested time may also mean one of `others`, or another revision. */
+  describeAmbiguity(chosen: number, others: readonly number[]): string | null {
+    const seconds = Math.round(this.#largestStepBackMs / 1000);
+    // A small step may match an outage by chance, so the earlier clock may have been right.
+    const first = this.#largestStepBackMs < faultMsMin ? this.#firstRevision : null;
+    const other = [...others, first ?? chosen].find((it) => it !== chosen);
+    if (seconds > 0 && other !== undefined)
+      return `the clock was set back by ${seconds} s, so this time is ambiguous: using revision ${chosen}; for the other candidate use --at ${other}`;
+    const jump = this.#jump;
+    if (jump === 'ahead')
+      return `the clock was ahead after a restart or election, so revision ${chosen} may lack writes from before this time; check the later revisions with --at REVISION`;
+    if (jump === null || jump.revisionBeforeTerm >= chosen) return null;
+    return `the clock jumped over this time, so it is ambiguous: using revision ${chosen}; for the state before the last restart or election use --at ${jump.revisionBeforeTerm}`;
   }
 
-  #onBackwardStep(
-    clusterMs: number,
-    fromMs: number,
-    toMs: number,
-    getStateAtStep: () => State | null,
-  ): void {
-    const undoesForwardStep = Math.abs(toMs - this.#offsetBeforeForwardStepMs) < stepMsMin;
-    this.#offsetBeforeForwardStepMs = Number.NaN;
-    if (undoesForwardStep) this.#revisionBeforeOutage = null;
-    if (this.#backwardStep?.undoesForwardStep === false) return;
-    // If the step corrected an earlier step forward, only the times that the clock showed twice are
-    // ambiguous.
-    if (undoesForwardStep && this.#targetWallMs >= clusterMs + fromMs) return;
-    this.#backwardStep = {
-      offsetBeforeMs: fromMs,
-      sizeMs: fromMs - toMs,
-      undoesForwardStep,
-      stateBeforeStep: null,
-      clusterMs,
-      stateAtStep: getStateAtStep(),
-    };
+  /** Returns the spans without their steps back. `isLate` selects the latest possible times. */
+  #correct(isLate: boolean): Span[] {
+    const spans = this.#spans.map((span) => ({ ...span }));
+    for (const [back, span] of spans.entries()) {
+      const backMs = -getStepMs(spans, back);
+      if (backMs < stepMsMin) continue;
+      const forward = findMatchingStep(spans, back, backMs);
+      const mayHideOutage = span.isNewTerm && backMs >= faultMsMin;
+      const trustedAtMs = span.clusterMs + span.offsetMs + 2 * backMs + settleMs;
+      if (forward === null && this.#targetMs > trustedAtMs && !mayHideOutage) continue;
+      this.needsEarlierStart ||= forward === null;
+      this.#largestStepBackMs = Math.max(this.#largestStepBackMs, backMs);
+      // The error is at least the step back, and at most the step forward. A step within a term is exact.
+      const end = forward ?? spans.length;
+      const unmatchedMs = mayHideOutage ? Number.MAX_SAFE_INTEGER : backMs;
+      const mostMs = forward === null ? unmatchedMs : getStepMs(spans, forward);
+      const isBehind = end > back;
+      const isMost = span.isNewTerm && (spans[end]?.isNewTerm === false || isLate === isBehind);
+      // An entry precedes its upload, unless the store had the same clock.
+      const uploadMs = span.storedAtMs - span.wallMs;
+      const limitMs = isBehind && uploadMs >= backMs ? uploadMs : mostMs;
+      const errorMs = isMost ? Math.min(mostMs, limitMs) : backMs;
+      for (const each of spans.slice(Math.min(back, end), Math.max(back, end)))
+        each.offsetMs += isBehind ? errorMs : -errorMs;
+    }
+    return spans;
   }
+
+  #findJumpOverTarget(spans: readonly Span[]): void {
+    let termStart: Span | null = null;
+    for (const [at, span] of spans.entries()) {
+      if (span.isNewTerm) termStart = span;
+      const stepMs = getStepMs(spans, at);
+      const pastMs = span.clusterMs + span.offsetMs - this.#targetMs;
+      if (stepMs < stepMsMin || pastMs <= 0 || pastMs > stepMs) continue;
+      this.needsEarlierStart ||= termStart === null || stepMs >= faultMsMin;
+      if (span.wallMs > span.storedAtMs + storeSkewMsMax) {
+        // The store's clock gives the true times only up to the next outage.
+        if (spans.slice(at).some(({ isNewTerm }) => isNewTerm)) this.#jump = 'ahead';
+      } else if (termStart?.revision && termStart.clusterMs + span.offsetMs > this.#targetMs) {
+        // The clock may have stood still during an outage, but a suspended machine looks the same.
+        this.#jump = { revisionBeforeTerm: termStart.revision };
+      }
+    }
+  }
+}
+
+function dateBySpans(spans: readonly Span[]): DateEntry {
+  let at = 0;
+  return ({ clusterMs, index }) => {
+    while ((spans[at + 1]?.index ?? Number.POSITIVE_INFINITY) <= index) at++;
+    return clusterMs + (spans[at] as Span).offsetMs;
+  };
+}
+
+function getStepMs(spans: readonly Span[], at: number): number {
+  const { offsetMs } = spans[at] as Span;
+  return offsetMs - (spans[at - 1]?.offsetMs ?? offsetMs);
+}
+
+/** Returns the smallest step forward that can be the other end of the error. Outages add to its size. */
+function findMatchingStep(spans: readonly Span[], back: number, backMs: number): number | null {
+  let [best, bestMs] = [null as number | null, Number.POSITIVE_INFINITY];
+  for (const [at, { isNewTerm }] of spans.entries()) {
+    const stepMs = getStepMs(spans, at);
+    if (stepMs < stepMsMin || stepMs <= backMs - stepMsMin || stepMs > bestMs - stepMsMin) continue;
+    if (!isNewTerm && !spans[back]?.isNewTerm && stepMs >= backMs + stepMsMin) continue;
+    const [first, last] = [
+      spans[Math.min(at, back)] as Span,
+      spans[Math.max(at, back) - 1] as Span,
+    ];
+    if (last.lastClusterMs - first.clusterMs <= backMs + settleMs) [best, bestMs] = [at, stepMs];
+  }
+  return best;
 }

@@ -26,7 +26,7 @@ import {
   type StoredFullCopy,
   type StoredIncrement,
 } from './catalogue.ts';
-import { ClockStepDetector } from './clock-steps.ts';
+import { ClockHistory, type DateEntry } from './clock-steps.ts';
 import { type DatedEntry, dateEntries, getLastWriteMs } from './clocks.ts';
 import { type EntryIdentity, hashEntry, identifyEntryAt, isSameEntry, noHash } from './entries.ts';
 import { type ProgressListener, readFullCopy, readFullState } from './full-copy.ts';
@@ -56,8 +56,6 @@ export type RestoredState = {
   readonly damageWarnings: readonly string[];
   /** Explains why the requested time may also mean another state. `null` if it is unambiguous. */
   readonly clockWarning: string | null;
-  /** See `ClockStepDetector`. */
-  readonly needsEarlierStart?: boolean;
 };
 
 export type RestoreDeps = BackupStore &
@@ -91,24 +89,30 @@ export async function restore(
   lineage: Lineage,
   target: RestoreTarget,
 ): Promise<RestoredState> {
-  const storeNowMs =
-    target.kind === 'time' ? await readStoreTime(deps.store, target.wallMs) : Infinity;
-  const fulls = redateFullCopies(await listFullCopies(deps.store, lineage), storeNowMs);
-  const result = await restoreFrom({ ...deps, storeNowMs }, lineage, fulls, target);
-  if (target.kind !== 'time') return result;
+  const stored = await listFullCopies(deps.store, lineage);
+  if (target.kind !== 'time') return restoreFrom(deps, lineage, stored, target);
+  const storeNowMs = await readStoreTime(deps.store, target.wallMs);
+  const fulls = redateFullCopies(stored, storeNowMs);
+  const restoreWith = (some: readonly StoredFullCopy[]) => (dateEntry: DateEntry) =>
+    restoreFrom({ ...deps, storeNowMs, dateEntry }, lineage, some, target);
+  const clock = new ClockHistory(target.wallMs);
+  const result = await restoreByClock(clock, restoreWith(fulls));
   const index = fulls.findLast((full) => full.wallMs <= target.wallMs)?.index;
-  if (index === undefined || !(index === result.lastEntry.index || result.needsEarlierStart))
+  if (index === undefined || !(index === result.lastEntry.index || clock.needsEarlierStart))
     return result;
-  // The timestamp of a full copy may come from a clock that was set back. That can only be detected
-  // by replaying the log from an earlier full copy.
+  // The timestamp of a full copy may come from a wrong clock. That can only be detected by replaying
+  // the log from an earlier full copy.
   const earlierFulls = fulls.filter((full) => full.index < index);
   try {
     const listing = new LogListing(iterateIncrementsFrom(deps.store, lineage, index));
     await listing.extendBeyond(index);
     if (listing.findContaining(index).length === 0) return result;
-    const replayed = await restoreFrom({ ...deps, storeNowMs }, lineage, earlierFulls, target);
-    const [chosen, other] =
-      replayed.clockWarning === null ? [result, replayed] : [replayed, result];
+    const replayed = await restoreByClock(
+      new ClockHistory(target.wallMs),
+      restoreWith(earlierFulls),
+    );
+    const isConfirmed = replayed.clockWarning === null && result.clockWarning === null;
+    const [chosen, other] = isConfirmed ? [result, replayed] : [replayed, result];
     await other.values.close();
     return chosen;
   } catch (error) {
@@ -116,6 +120,21 @@ export async function restore(
     await result.values.close();
     throw error;
   }
+}
+
+/** Restores with the recorded times, and again with each correction that they turn out to need. */
+async function restoreByClock(
+  clock: ClockHistory,
+  restoreWith: (dateEntry: DateEntry) => Promise<RestoredState>,
+): Promise<RestoredState> {
+  let chosen = await restoreWith(clock.record);
+  const others: number[] = [];
+  for (const correction of clock.findCorrections().toReversed()) {
+    others.unshift(chosen.state.revision);
+    await chosen.values.close();
+    chosen = await restoreWith(correction);
+  }
+  return { ...chosen, clockWarning: clock.describeAmbiguity(chosen.state.revision, others) };
 }
 
 async function restoreFrom(
@@ -170,6 +189,7 @@ type ReplayDeps = RestoreDeps & {
   readonly values: ScratchValues;
   /** See `readStoreTime`. */
   readonly storeNowMs?: number;
+  readonly dateEntry?: DateEntry;
 };
 
 /** Loads the latest usable full copy. Adds the reasons for skipping later ones to `damage`. */
@@ -339,7 +359,6 @@ class LogReplay {
    * because a clock ran ahead.
    */
   #candidateAtTargetTime: RestoredState | null = null;
-  #clockStepDetector: ClockStepDetector<RestoredState> | null = null;
   /** True once a state may be returned, whose values must then stay readable. */
   #mustRetainOldValues = false;
   #listener: ReplayListener | null = null;
@@ -368,12 +387,9 @@ class LogReplay {
     // without the log after it.
     let result = hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
     const { index } = this.#lastAppliedEntry;
-    if (target.kind === 'time') {
-      const offsetMs =
-        index === 0 || this.#mayBeDatedLate
-          ? null
-          : this.#lastAppliedWallMs - this.#state.clusterTime;
-      this.#clockStepDetector = new ClockStepDetector(target.wallMs, offsetMs);
+    if (index > 0 && !this.#mayBeDatedLate) {
+      const [wallMs, time] = [this.#lastAppliedWallMs, this.#state.clusterTime];
+      this.#date({ ...this.#lastAppliedEntry, time }, wallMs, wallMs);
     }
     if (result === null && this.#isLogPruned && target.kind !== 'newest')
       throw this.#prunedError(target);
@@ -385,11 +401,6 @@ class LogReplay {
         next === null ? this.#candidateAtTargetTime : await this.#applyIncrement(next, target);
     }
     result ??= this.#candidateAtTargetTime ?? this.#captureCurrentState();
-    if (this.#clockStepDetector !== null) {
-      const { needsEarlierStart } = this.#clockStepDetector;
-      const { chosen, warning } = this.#clockStepDetector.chooseRestoreState(result);
-      result = { ...chosen, clockWarning: warning, needsEarlierStart };
-    }
     if (result.lastEntry.index === 0) throw tooEarlyError(this.#listing.increments, target);
     await this.#verifyResult(result);
     const { revision } = result.state;
@@ -598,8 +609,7 @@ class LogReplay {
     if (!this.#mustRetainOldValues) await this.#deps.values.cleanIfDue(this.#state);
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
       const { entry } = datedEntries[at] as DatedEntry;
-      const shownMs = this.#correctClockAhead(datedEntries, at, increment.storedAtMs);
-      if (shownMs !== null) this.#observeClock(entry, shownMs, increment.storedAtMs);
+      const shownMs = this.#findWallMs(datedEntries, at, increment.storedAtMs);
       if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       // Keep the time monotonic, because the clocks of different machines differ slightly.
       const wasAhead =
@@ -633,19 +643,16 @@ class LogReplay {
     return hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
   }
 
-  /** Returns an entry's recorded time, or an estimate if the clock jumped to a time after its upload. */
-  #correctClockAhead(
-    entries: readonly DatedEntry[],
-    at: number,
-    storedAtMs: number,
-  ): number | null {
-    const { entry, wallMs } = entries[at] as DatedEntry;
+  /** Returns an entry's time, or an estimate if the clock jumped to a time after its upload. */
+  #findWallMs(entries: readonly DatedEntry[], at: number, storedAtMs: number): number | null {
+    const { entry, wallMs: recordedMs } = entries[at] as DatedEntry;
+    if (recordedMs === null) return null;
     const { storeNowMs = Infinity } = this.#deps;
     const { index, term } = this.#lastAppliedEntry;
     // A directory's timestamps may come from the same wrong clock.
     const uploadMs = Math.min(storedAtMs, storeNowMs);
-    if (wallMs === null || storeNowMs === Infinity || index === 0 || !isAhead(wallMs, uploadMs))
-      return wallMs;
+    const wallMs = this.#date(entry, recordedMs, uploadMs);
+    if (storeNowMs === Infinity || index === 0 || !isAhead(wallMs, uploadMs)) return wallMs;
     const earliestMs = this.#lastAppliedWallMs + entry.time - this.#state.clusterTime;
     const hasJumped = isAhead(wallMs, earliestMs) && !isAhead(earliestMs, uploadMs);
     if (!hasJumped || this.#candidateAtTargetTime !== null) return wallMs;
@@ -654,14 +661,13 @@ class LogReplay {
     return Math.max(earliestMs, uploadMs - (entries.at(-1) as DatedEntry).entry.time + entry.time);
   }
 
-  #observeClock({ term, time }: Entry, wallMs: number, storedAtMs: number): void {
+  #date(entry: Pick<Entry, 'index' | 'term' | 'time'>, wallMs: number, storedAtMs: number): number {
     if (this.#mayBeDatedLate) this.#lastAppliedWallMs = Math.min(this.#lastAppliedWallMs, wallMs);
     this.#mayBeDatedLate = false;
+    const [{ index, term, time: clusterMs }, { revision }] = [entry, this.#state];
     const isNewTerm = term !== this.#lastAppliedEntry.term;
-    this.#clockStepDetector?.observe(
-      { clusterMs: time, wallMs, storedAtMs, isNewTerm, revision: this.#state.revision },
-      () => this.#candidateAtTargetTime ?? this.#captureCurrentState(),
-    );
+    const reading = { index, clusterMs, wallMs, storedAtMs, isNewTerm, revision };
+    return this.#deps.dateEntry?.(reading) ?? wallMs;
   }
 
   #checkDigest(index: number): void {

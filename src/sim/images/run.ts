@@ -61,6 +61,7 @@ export class ImageRun extends Simulation {
   /** When the running original first issued keys after the start of its images. */
   #firstRivalKeysAtMs: number | null = null;
   #deferredKeyChecks: (() => void)[] | null = null;
+  #rolledBackAtMs = 0;
   readonly #wrongClockPeriods: Period[] = [];
   readonly #counts = createTally([
     'runs',
@@ -183,11 +184,14 @@ export class ImageRun extends Simulation {
     copy.loadImages(images, survivor);
     const mode = this.#pick(['plain', 'offline', 'offline'] as const);
     this.#hasOfflineEpoch = survivor !== null && mode === 'offline';
+    const claimedAtMs = this.world.nowMs;
     if (survivor !== null && (await runNewEpoch(this.world, copy.store, survivor, mode)) !== null) {
       this.#counts.epochsRefused++;
       copy.stop();
       return null;
     }
+    // The rollback may have erased the original's objection before the command read it.
+    this.#wasOriginalSilenced ||= this.#rolledBackAtMs > claimedAtMs;
     copy.isBusy = true;
     const spreadMs = survivor === null ? this.#pick([1, 1000, 8000]) : 1;
     for (const machine of copy.machines) this.world.after(below(spreadMs), () => machine.start([]));
@@ -366,6 +370,7 @@ export class ImageRun extends Simulation {
     this.#storeOutages.push({ prefix: '', fromMs, toMs: fromMs + afterMs });
     this.world.after(afterMs, () => {
       this.#trace(`the store returns to ${(fromMs + delayMs).toFixed(0)} ms`);
+      this.#rolledBackAtMs = this.world.nowMs;
       objects.clear();
       for (const [name, object] of earlier) objects.set(name, object);
     });

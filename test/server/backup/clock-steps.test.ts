@@ -1,6 +1,8 @@
 // @slow
 import { describe, expect, test } from 'vitest';
+import { createPrng } from '../../../src/base/index.ts';
 import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
+import { scale } from '../../support/scale.ts';
 import { createBackupFixture, dayMs, firstFrom, fullCopyNames, hourMs } from './fixture.ts';
 
 /** Writes once a second, and records the correct time shortly after each write. */
@@ -85,10 +87,11 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
     return { ...fixture, restart, stop: () => one.stop(), first, last, returned, during };
   }
   const setBack = expect.stringContaining('set back');
-  const namesRevision = ({ revision }) => expect.stringMatching(`outage use --at ${revision}$`);
+  const namesRevision = ({ revision }) => expect.stringMatching(`election use --at ${revision}$`);
 
   test.each([
     [2 * hourMs, 'while it runs'],
+    [2 * hourMs, 'by a restart'],
     [21 * dayMs, 'while it runs'],
     [21 * dayMs, 'by a restart'],
     [21 * dayMs, 'never'],
@@ -111,7 +114,6 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
   test.each([
     [hourMs, 'while it runs'],
     [0.75 * hourMs, 'while it runs'],
-    [2 * hourMs, 'by a restart'],
   ])('names both states if a clock %i ms behind is corrected %s', async (ms, how) => {
     const { at, during, first, last, restart, returned, stepClock, write } = await withOutage(ms);
     await (how === 'by a restart' ? restart(1000, ms) : stepClock(ms));
@@ -142,6 +144,25 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
       expect(await at(during)).toEqual({ revision: last.revision, clockWarning: setBack });
     },
   );
+
+  test('keeps later times exact once a small correction has settled', async () => {
+    const { at, clock, stepClock, write } = await withOutage(0);
+    await clock.advance(11 * 60_000);
+    await write(1);
+    await stepClock(-4000);
+    await write(1);
+    await clock.advance(11 * 60_000);
+    for (const { revision, wallMs } of await write(6))
+      expect(await at({ wallMs: wallMs - 4000 })).toEqual({ revision, clockWarning: null });
+  });
+
+  test('warns if the clock returns ahead, and no entry records its correction', async () => {
+    const { at, clock, returned, stepClock, stop } = await withOutage(-14 * dayMs);
+    await stop();
+    await stepClock(-14 * dayMs);
+    await clock.advance(hourMs);
+    expect((await at(returned)).clockWarning).toContain('the clock was ahead');
+  });
 
   test('with a correct clock causes no warning, although the clock is later set forward', async () => {
     const { at, during, last, returned, stepClock, write } = await withOutage(0);
@@ -177,6 +198,59 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
       clockWarning: null,
     });
   });
+});
+
+test('a clock that is wrong by weeks spoils no other time, among any outages', async () => {
+  for (let seed = 1; seed <= scale(1000, 150); seed++) {
+    const { below } = createPrng(seed);
+    const pick = (choices) => choices[below(choices.length)];
+    const fixture = await createBackupFixture({ hasOwnStoreClock: below(2) === 0 });
+    const { clock, copier, fakeCluster, restored, store } = fixture;
+    const trueFromMs = fakeCluster.wallFrom;
+    let { one } = copier();
+    const moments = [];
+    const wait = async (ms) => {
+      await clock.advance(ms / 2);
+      if (fakeCluster.wallFrom === trueFromMs)
+        moments.push({ wallMs: trueFromMs + clock.now(), revision: fakeCluster.state.revision });
+      await clock.advance(ms / 2);
+    };
+    const write = () => {
+      fakeCluster.set('/a', String(fakeCluster.index));
+      return wait(4000);
+    };
+    /** Sets the clock's error, during an outage if `downMs` is not 0. */
+    const change = async (downMs, errorMs = fakeCluster.wallFrom - trueFromMs) => {
+      if (downMs > 0) await one.stop();
+      fakeCluster.wallFrom = trueFromMs + errorMs;
+      await wait(downMs || 4000);
+      fakeCluster.pausedMs += downMs;
+      fakeCluster.term += Math.sign(downMs);
+      if (downMs > 0) ({ one } = copier());
+      await write();
+    };
+    const carryOn = async () => {
+      for (let i = below(4); i > 0; i--) await change(pick([0, 0, 4000, hourMs, 3 * dayMs]));
+    };
+    const [startMs, endMs] = [pick([0, 4000, hourMs]), pick([0, 4000, hourMs])];
+    await write();
+    await carryOn();
+    await change(startMs, pick([-21, 14]) * dayMs);
+    await carryOn();
+    await change(endMs, 0);
+    await carryOn();
+    await one.stop();
+    // Merging gives old entries a late upload time.
+    if (below(2) === 0)
+      for (const object of store.objects.values()) object.storedMs = trueFromMs + clock.now();
+    await clock.advance(pick([0, 60 * dayMs]));
+    for (const { revision, wallMs } of moments) {
+      const { clockWarning, state } = await restored({ kind: 'time', wallMs });
+      // With an outage at each end of the error, only the sum of their lengths is known.
+      const isNamed = startMs > 0 && endMs > 0 && clockWarning?.endsWith(`--at ${revision}`);
+      if (!isNamed) expect(state.revision, `seed ${seed}`).toBe(revision);
+    }
+  }
 });
 
 test('a restore by time detects that the clock was set back, even if a full copy was stored while the clock was wrong', async () => {
