@@ -1,6 +1,6 @@
 // Finds the periods in which the wall clock was wrong, for a restore by time. A correct clock keeps
 // its offset from the cluster time within a term. Between two terms, the offset grows by the length
-// of the outage. So a step back always starts or ends an error, and a step forward matches it.
+// of the outage. So an error shows as a step back, with a step forward at its other end.
 
 /**
  * The smallest difference that counts as a clock change. Smaller ones come from commit delays and
@@ -11,8 +11,8 @@ const stepMsMin = 1000;
 const faultMsMin = 86_400_000;
 /** A clock counts as correct once it has run for the size of its step and this much longer. */
 const settleMs = 600_000;
-/** A store's clock may be this far behind without causing a warning. */
-const storeSkewMsMax = 600_000;
+/** The clocks of two machines may differ by this much on an ordinary day. */
+const skewMsMax = 600_000;
 
 /** An entry that is about to be applied. */
 export type ClockReading = {
@@ -87,27 +87,21 @@ export class ClockHistory {
   /** Returns the spans without their steps back. `isLate` selects the latest possible times. */
   #correct(isLate: boolean): Span[] {
     const spans = this.#spans.map((span) => ({ ...span }));
-    for (const [back, span] of spans.entries()) {
-      const backMs = -getStepMs(spans, back);
+    // The largest steps come first, so that a small one cannot take their match.
+    const steps = spans.map((_, at) => ({ back: at, backMs: -getStepMs(spans, at) }));
+    for (const { back } of steps.sort((a, b) => b.backMs - a.backMs)) {
+      const [span, backMs] = [spans[back] as Span, -getStepMs(spans, back)];
       if (backMs < stepMsMin) continue;
-      const forward = findMatchingStep(spans, back, backMs);
-      const mayHideOutage = span.isNewTerm && backMs >= faultMsMin;
+      const forward = findMatchingStep(spans, back, backMs) ?? spans.length;
+      const isMatched = forward < spans.length;
       const trustedAtMs = span.clusterMs + span.offsetMs + 2 * backMs + settleMs;
-      if (forward === null && this.#targetMs > trustedAtMs && !mayHideOutage) continue;
-      this.needsEarlierStart ||= forward === null;
+      const isCorrection = this.#targetMs > trustedAtMs || isAheadOfStore(spans[back - 1] as Span);
+      if (!isMatched && isCorrection) continue;
+      this.needsEarlierStart ||= !isMatched && backMs > skewMsMax;
       this.#largestStepBackMs = Math.max(this.#largestStepBackMs, backMs);
-      // The error is at least the step back, and at most the step forward. A step within a term is exact.
-      const end = forward ?? spans.length;
-      const unmatchedMs = mayHideOutage ? Number.MAX_SAFE_INTEGER : backMs;
-      const mostMs = forward === null ? unmatchedMs : getStepMs(spans, forward);
-      const isBehind = end > back;
-      const isMost = span.isNewTerm && (spans[end]?.isNewTerm === false || isLate === isBehind);
-      // An entry precedes its upload, unless the store had the same clock.
-      const uploadMs = span.storedAtMs - span.wallMs;
-      const limitMs = isBehind && uploadMs >= backMs ? uploadMs : mostMs;
-      const errorMs = isMost ? Math.min(mostMs, limitMs) : backMs;
-      for (const each of spans.slice(Math.min(back, end), Math.max(back, end)))
-        each.offsetMs += isBehind ? errorMs : -errorMs;
+      const [earlyMs, lateMs] = boundCorrection(spans, back, forward);
+      for (const each of spans.slice(Math.min(back, forward), Math.max(back, forward)))
+        each.offsetMs += isLate ? lateMs : earlyMs;
     }
     return spans;
   }
@@ -120,7 +114,7 @@ export class ClockHistory {
       const pastMs = span.clusterMs + span.offsetMs - this.#targetMs;
       if (stepMs < stepMsMin || pastMs <= 0 || pastMs > stepMs) continue;
       this.needsEarlierStart ||= termStart === null || stepMs >= faultMsMin;
-      if (span.wallMs > span.storedAtMs + storeSkewMsMax) {
+      if (isAheadOfStore(span)) {
         // The store's clock gives the true times only up to the next outage.
         if (spans.slice(at).some(({ isNewTerm }) => isNewTerm)) this.#jump = 'ahead';
       } else if (termStart?.revision && termStart.clusterMs + span.offsetMs > this.#targetMs) {
@@ -139,23 +133,44 @@ function dateBySpans(spans: readonly Span[]): DateEntry {
   };
 }
 
+const isAheadOfStore = ({ storedAtMs, wallMs }: Span): boolean => wallMs > storedAtMs + skewMsMax;
+
 function getStepMs(spans: readonly Span[], at: number): number {
   const { offsetMs } = spans[at] as Span;
   return offsetMs - (spans[at - 1]?.offsetMs ?? offsetMs);
 }
 
-/** Returns the smallest step forward that can be the other end of the error. Outages add to its size. */
+/**
+ * Returns the smallest step forward that can be the other end of the error. Outages add to its size,
+ * but an ordinary difference between clocks must not be blamed on every outage.
+ */
 function findMatchingStep(spans: readonly Span[], back: number, backMs: number): number | null {
-  let [best, bestMs] = [null as number | null, Number.POSITIVE_INFINITY];
-  for (const [at, { isNewTerm }] of spans.entries()) {
+  let best: number | null = null;
+  let limitMs = backMs > skewMsMax ? Number.POSITIVE_INFINITY : backMs + stepMsMin;
+  for (let at = 1; at < spans.length; at++) {
     const stepMs = getStepMs(spans, at);
-    if (stepMs < stepMsMin || stepMs <= backMs - stepMsMin || stepMs > bestMs - stepMsMin) continue;
-    if (!isNewTerm && !spans[back]?.isNewTerm && stepMs >= backMs + stepMsMin) continue;
-    const [first, last] = [
-      spans[Math.min(at, back)] as Span,
-      spans[Math.max(at, back) - 1] as Span,
-    ];
-    if (last.lastClusterMs - first.clusterMs <= backMs + settleMs) [best, bestMs] = [at, stepMs];
+    if (stepMs < stepMsMin || stepMs <= backMs - stepMsMin || stepMs >= limitMs) continue;
+    const { clusterMs } = spans[Math.min(at, back)] as Span;
+    const { lastClusterMs } = spans[Math.max(at, back) - 1] as Span;
+    if (lastClusterMs - clusterMs <= backMs + settleMs) [best, limitMs] = [at, stepMs - stepMsMin];
   }
   return best;
+}
+
+/**
+ * Returns the least and the most that the times between two steps may need added. `forward` is beyond
+ * the spans if the clock stayed behind.
+ */
+function boundCorrection(spans: readonly Span[], back: number, forward: number): [number, number] {
+  const [first, end] = [Math.min(back, forward), Math.max(back, forward)];
+  const { isNewTerm, storedAtMs, wallMs } = spans[first] as Span;
+  const startMs = -getStepMs(spans, first);
+  const hiddenMs = startMs >= faultMsMin ? Number.MAX_SAFE_INTEGER : startMs;
+  const endMs = end < spans.length ? getStepMs(spans, end) : hiddenMs;
+  // A step within a term includes no outage, so it is exact.
+  if (spans[end]?.isNewTerm === false) return [endMs, endMs];
+  if (!isNewTerm) return [startMs, startMs];
+  // An entry precedes its upload, unless the store had the same clock.
+  const uploadMs = storedAtMs - wallMs;
+  return [startMs, startMs > 0 && uploadMs >= startMs ? Math.min(uploadMs, endMs) : endMs];
 }

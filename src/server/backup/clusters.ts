@@ -158,11 +158,40 @@ export async function restoreCluster(
   if (wanted.kind !== 'time') return { cluster, restored };
   const earlier = { ...cluster, epochs: cluster.epochs.slice(0, cluster.epochs.indexOf(epoch)) };
   try {
+    const later = await restoreFromMisdatedEpoch(deps, cluster, epoch, wanted, restored);
+    if (later !== null) {
+      await restored.values.close();
+      return { cluster, restored: later };
+    }
     return { cluster, restored: await resolveOverlap(deps, earlier, wanted, restored) };
   } catch (error) {
     await restored.values.close();
     throw error;
   }
+}
+
+/**
+ * An epoch that started while the clock was ahead is dated after its own later objects. Returns its
+ * state if it had in fact begun by the target, for which `epoch` gave `restored`.
+ */
+async function restoreFromMisdatedEpoch(
+  deps: RestoreDeps,
+  { epochs }: StoredCluster,
+  epoch: StoredEpoch,
+  target: RestoreTarget,
+  { isEndOfEpoch, wallMs: endMs }: RestoredState,
+): Promise<RestoredState | null> {
+  const next = epochs.slice(epochs.indexOf(epoch) + 1).find(({ state }) => state === 'begun');
+  if (!isEndOfEpoch || next === undefined) return null;
+  const { lineage } = next.claim;
+  const times = (await listFullCopies(deps.store, lineage)).map(({ wallMs }) => wallMs);
+  for await (const { wallMs } of iterateIncrements(deps.store, lineage))
+    if (times.push(wallMs) >= limits.storePageNames) break;
+  if (!times.some((ms) => ms >= endMs && isAhead(times[0] as number, ms))) return null;
+  const later = await restore(deps, lineage, target, endMs);
+  if (later.wallMs > endMs) return later;
+  await later.values.close();
+  return null;
 }
 
 /**

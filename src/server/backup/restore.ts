@@ -79,6 +79,7 @@ const prefetchBytesMax = 1 << 20;
  * Restores the requested state of an epoch. Verifies every object, the continuity between objects,
  * and the digests.
  *
+ * @param startMs  a time before the epoch, which replaces that of its first full copy.
  * @throws ERR_BACKUP_CORRUPT for the first damage that cannot be worked around, with the last
  * revision before it; ERR_BAD_ARGUMENT if the backup does not go back far enough;
  * LaterReleaseError if the state has a behaviour version that this release lacks;
@@ -88,13 +89,15 @@ export async function restore(
   deps: RestoreDeps,
   lineage: Lineage,
   target: RestoreTarget,
+  startMs?: number,
 ): Promise<RestoredState> {
   const stored = await listFullCopies(deps.store, lineage);
   if (target.kind !== 'time') return restoreFrom(deps, lineage, stored, target);
   const storeNowMs = await readStoreTime(deps.store, target.wallMs);
   const fulls = redateFullCopies(stored, storeNowMs);
+  if (fulls[0] !== undefined && startMs !== undefined) fulls[0] = { ...fulls[0], wallMs: startMs };
   const restoreWith = (some: readonly StoredFullCopy[]) => (dateEntry: DateEntry) =>
-    restoreFrom({ ...deps, storeNowMs, dateEntry }, lineage, some, target);
+    restoreFrom({ ...deps, storeNowMs, startMs, dateEntry }, lineage, some, target);
   const clock = new ClockHistory(target.wallMs);
   const result = await restoreByClock(clock, restoreWith(fulls));
   const index = fulls.findLast((full) => full.wallMs <= target.wallMs)?.index;
@@ -111,10 +114,8 @@ export async function restore(
       new ClockHistory(target.wallMs),
       restoreWith(earlierFulls),
     );
-    const isConfirmed = replayed.clockWarning === null && result.clockWarning === null;
-    const [chosen, other] = isConfirmed ? [result, replayed] : [replayed, result];
-    await other.values.close();
-    return chosen;
+    await result.values.close();
+    return replayed;
   } catch (error) {
     if (error instanceof ClusterError && error.code !== 'ERR_STORE_UNREACHABLE') return result;
     await result.values.close();
@@ -189,6 +190,8 @@ type ReplayDeps = RestoreDeps & {
   readonly values: ScratchValues;
   /** See `readStoreTime`. */
   readonly storeNowMs?: number;
+  /** See `restore`. */
+  readonly startMs?: number | undefined;
   readonly dateEntry?: DateEntry;
 };
 
@@ -264,7 +267,7 @@ async function loadStart(
     if (target.kind === 'revision' && copy.revision > target.revision) return null;
     const state = await readFullState(deps, prefix, copy, deps.values);
     if (target.kind === 'etcdRevision' && getRevision(state, target) > target.revision) return null;
-    const mayBeDatedLate = !copy.isRestored;
+    const mayBeDatedLate = !copy.isRestored && wallMs !== deps.startMs;
     return {
       state,
       lastEntry: { ...copy.meta, hash: copy.entryHash },
@@ -388,6 +391,7 @@ class LogReplay {
     let result = hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
     const { index } = this.#lastAppliedEntry;
     if (index > 0 && !this.#mayBeDatedLate) {
+      // The first entry's clock is compared with that of the full copy.
       const [wallMs, time] = [this.#lastAppliedWallMs, this.#state.clusterTime];
       this.#date({ ...this.#lastAppliedEntry, time }, wallMs, wallMs);
     }

@@ -145,6 +145,31 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
     },
   );
 
+  test.each([
+    ['an outage', (fixture) => fixture.restart(2 * hourMs, 0)],
+    [
+      'a jump ahead',
+      async ({ stepClock, write }) => {
+        await stepClock(14 * dayMs);
+        await write(1);
+        await stepClock(-14 * dayMs);
+      },
+    ],
+  ])(
+    'does not mistake a leader whose clock is 3 s behind for the start of %s',
+    async (_, fault) => {
+      const fixture = await withOutage(0);
+      const { at, restart, store, write } = fixture;
+      await restart(100, -3000);
+      const [, , , moment] = await write(8);
+      await fault(fixture);
+      const [after] = await write(1);
+      for (const object of store.objects.values()) object.storedMs = after.wallMs;
+      expect((await at(moment)).revision).toBe(moment.revision);
+      expect((await at({ wallMs: after.wallMs + 1000 })).revision).toBe(after.revision);
+    },
+  );
+
   test('keeps later times exact once a small correction has settled', async () => {
     const { at, clock, stepClock, write } = await withOutage(0);
     await clock.advance(11 * 60_000);
@@ -334,6 +359,42 @@ describe.each([true, false])(
         ]);
       },
     );
+  },
+);
+
+test.each([
+  [true, 0],
+  [true, 20],
+  [false, 0],
+  [false, 20],
+])(
+  'an epoch that starts while the clock is ahead covers the times after the correction (the store has its own clock: %s, %i days later)',
+  async (hasOwnStoreClock, days) => {
+    const fixture = await createClockFixture({ hasOwnStoreClock });
+    const { backupStore, beginEpoch, clock, copier, fakeCluster, stepClock, write } = fixture;
+    const [, last] = await write(2);
+    await fixture.one.stop();
+    const found = await fixture.restored();
+    await clock.advance(hourMs);
+    fakeCluster.pausedMs += hourMs;
+    await stepClock(14 * dayMs);
+    const claimant = { epochId: 'E', isForced: true, wallMs: fakeCluster.wallFrom + clock.now() };
+    const cluster = await findCluster(backupStore, 'prod');
+    const begun = beginEpoch(cluster, claimant, found, firstFrom(found.state));
+    await clock.quiet();
+    fakeCluster.continueFrom(await begun);
+    const { one } = copier();
+    await write(2);
+    await stepClock(-14 * dayMs);
+    await clock.advance(2000);
+    const moments = [last, { ...last, wallMs: last.wallMs + hourMs / 2 }, ...(await write(3))];
+    await one.stop();
+    await clock.advance(days * dayMs);
+    for (const { revision, wallMs } of moments) {
+      const read = restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'time', wallMs });
+      await clock.quiet();
+      expect((await read).restored.state.revision).toBe(revision);
+    }
   },
 );
 

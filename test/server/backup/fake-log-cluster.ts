@@ -48,6 +48,15 @@ export class FakeLogCluster {
     return Object.assign(copy, { entries: [...entries], states: [...states], term, lineage });
   }
 
+  /** Continues from the first state of a new epoch, without a log before it. */
+  continueFrom(state) {
+    const { appliedIndex: index, appliedTerm: term, clusterTime: time, lineage } = state;
+    const { membership } = decodeEntry(this.entries[0]);
+    this.entries[index - 1] = encodeEntry({ index, term, time, kind: 'membership', membership });
+    this.states[index] = state;
+    Object.assign(this, { lineage, term: term + 1, epochStart: index, compacted: index });
+  }
+
   get state() {
     return this.states.at(-1);
   }
