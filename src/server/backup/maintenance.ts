@@ -276,7 +276,13 @@ class MaintenanceRun {
     storeNowMs: nowMs,
     verifications,
   }: StoreInventory): Promise<void> {
-    const { retentionPolicy, logger, wallMs } = this.#deps;
+    const { logger, wallMs } = this.#deps;
+    // A directory has the node's clock, so time without test restores may be a jump of both clocks.
+    const tests = [epochObjects.fullCopies.at(-1), verifications.at(-1)];
+    const testedMs = Math.max(...tests.map((test) => test?.storedAtMs ?? 0)) || nowMs;
+    const extraMs = Math.max(0, nowMs - testedMs - limits.backupUnverifiedMs);
+    const { dailyMs, everyMs } = this.#deps.retentionPolicy;
+    const retentionPolicy = { everyMs: everyMs + extraMs, dailyMs: dailyMs + extraMs };
     let endMs: number | null = null;
     let isVerified = false;
     let removed = 0;

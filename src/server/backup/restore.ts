@@ -62,6 +62,8 @@ export type RestoreDeps = BackupStore &
   ProgressListener & {
     /** Used to yield to the event loop. */
     readonly clock: Clock;
+    /** A restore by time uses its own. */
+    readonly dateEntry?: DateEntry;
   };
 
 /** Number of entries applied before yielding. */
@@ -192,7 +194,6 @@ type ReplayDeps = RestoreDeps & {
   readonly storeNowMs?: number;
   /** See `restore`. */
   readonly startMs?: number | undefined;
-  readonly dateEntry?: DateEntry;
 };
 
 /** Loads the latest usable full copy. Adds the reasons for skipping later ones to `damage`. */

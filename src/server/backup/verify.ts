@@ -4,6 +4,7 @@ import { ClusterError, formatByteSize, type Lineage, limits, noBytes } from '../
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
+import type { DateEntry } from './clock-steps.ts';
 import { hashEntry, noHash } from './entries.ts';
 import { readFullCopy, storeFullCopy, toMeta } from './full-copy.ts';
 import { findUnmerged } from './merge.ts';
@@ -96,15 +97,23 @@ export async function verifyBackup(
   deps: RestoreDeps,
   lineage: Lineage,
 ): Promise<{ readonly index: number; readonly damageWarnings: readonly string[] }> {
-  const restored = await restore(deps, lineage, { kind: 'newest' });
-  const { state, values, wallMs, lastEntry, damageWarnings } = restored;
   const { store, key } = deps;
+  const nowMs = await store.nowMs();
+  // A copy with the time of a clock that was behind would expire all objects before it.
+  let latestMs = 0;
+  const dateEntry: DateEntry = ({ wallMs }) => {
+    if (wallMs <= nowMs) latestMs = Math.max(latestMs, wallMs);
+    return wallMs;
+  };
+  const restored = await restore({ ...deps, dateEntry }, lineage, { kind: 'newest' });
+  const { state, values, lastEntry, damageWarnings } = restored;
+  const wallMs = Math.max(restored.wallMs, latestMs);
   try {
     if (
       damageWarnings.length === 0 &&
       (await listFullCopies(store, lineage)).at(-1)?.index === lastEntry.index
     ) {
-      const name = verifiedName(lineage, Math.floor(await store.nowMs()));
+      const name = verifiedName(lineage, Math.floor(nowMs));
       await store.create(name, seal(name, noBytes, key));
     } else {
       await storeFullCopy(

@@ -398,6 +398,51 @@ test.each([
   },
 );
 
+describe('maintenance keeps the earlier states', () => {
+  /** Has two daily full copies, and a write after them. */
+  async function withHistory() {
+    const fixture = await createClockFixture();
+    const { clock, copier, upkeep, write } = fixture;
+    let { one } = fixture;
+    const maintain = async (hours) => {
+      await one.stop();
+      const scheduler = upkeep();
+      await clock.advance(hours * hourMs);
+      scheduler.stop();
+      ({ one } = copier());
+    };
+    const moments = await write(2);
+    for (let day = 0; day < 2; day++) {
+      await maintain(26);
+      moments.push(...(await write(2)));
+    }
+    const expectKept = async () => {
+      for (const moment of moments)
+        expect((await fixture.at(moment)).revision).toBe(moment.revision);
+    };
+    return { ...fixture, maintain, expectKept };
+  }
+
+  test('if it runs while the clocks of the node and the store are ahead', async () => {
+    const { expectKept, maintain, stepClock } = await withHistory();
+    await stepClock(21 * dayMs);
+    await maintain(1.02);
+    await stepClock(-21 * dayMs);
+    await expectKept();
+  });
+
+  test('if those clocks were behind at the last write', async () => {
+    const { expectKept, maintain, stepClock, write } = await withHistory();
+    await maintain(26);
+    await stepClock(-21 * dayMs);
+    // A single increment is not merged, so it keeps its wrong upload time.
+    await write(1);
+    await stepClock(21 * dayMs);
+    await maintain(72);
+    await expectKept();
+  });
+});
+
 test("a store's clock that is behind changes no restore by time", async () => {
   const { at, stepClock, write } = await createClockFixture({ hasOwnStoreClock: true });
   await stepClock(dayMs);
