@@ -158,8 +158,8 @@ function findMatchingStep(spans: readonly Span[], back: number, backMs: number):
 }
 
 /**
- * Returns the least and the most that the times between two steps may need added. `forward` is beyond
- * the spans if the clock stayed behind.
+ * Returns the lowest and highest correction for the times between two steps. `forward` is beyond the
+ * spans if the clock stayed behind.
  */
 function boundCorrection(spans: readonly Span[], back: number, forward: number): [number, number] {
   const [first, end] = [Math.min(back, forward), Math.max(back, forward)];
