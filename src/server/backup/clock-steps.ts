@@ -140,16 +140,15 @@ function getStepMs(spans: readonly Span[], at: number): number {
   return offsetMs - (spans[at - 1]?.offsetMs ?? offsetMs);
 }
 
-/**
- * Returns the smallest step forward that can be the other end of the error. Outages add to its size,
- * but an ordinary difference between clocks must not be blamed on every outage.
- */
+/** Returns the smallest step forward that can be the other end of the error. Outages add to its size. */
 function findMatchingStep(spans: readonly Span[], back: number, backMs: number): number | null {
-  let best: number | null = null;
-  let limitMs = backMs > skewMsMax ? Number.POSITIVE_INFINITY : backMs + stepMsMin;
+  let [best, limitMs] = [null as number | null, Number.POSITIVE_INFINITY];
   for (let at = 1; at < spans.length; at++) {
     const stepMs = getStepMs(spans, at);
     if (stepMs < stepMsMin || stepMs <= backMs - stepMsMin || stepMs >= limitMs) continue;
+    // An ordinary difference between clocks must not grow to the size of a nearby outage.
+    const errorMs = Math.max(...boundCorrection(spans, back, at).map(Math.abs));
+    if (backMs <= skewMsMax && errorMs > 2 * backMs) continue;
     const { clusterMs } = spans[Math.min(at, back)] as Span;
     const { lastClusterMs } = spans[Math.max(at, back) - 1] as Span;
     if (lastClusterMs - clusterMs <= backMs + settleMs) [best, limitMs] = [at, stepMs - stepMsMin];

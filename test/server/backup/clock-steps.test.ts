@@ -170,6 +170,22 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
     },
   );
 
+  test.each([
+    [-4000, 60_000],
+    [300_000, 20_000],
+  ])(
+    'leaves the other times exact if a node returns %i ms behind after %i ms, and is then corrected',
+    async (behindMs, downMs) => {
+      const { at, restart, stepClock, write } = await withOutage(0);
+      const before = await write(2);
+      await restart(downMs, -behindMs);
+      await write(2);
+      await stepClock(behindMs);
+      for (const moment of [...before, ...(await write(8))])
+        expect((await at(moment)).revision).toBe(moment.revision);
+    },
+  );
+
   test('keeps later times exact once a small correction has settled', async () => {
     const { at, clock, stepClock, write } = await withOutage(0);
     await clock.advance(11 * 60_000);
