@@ -62,7 +62,7 @@ export type RestoreDeps = BackupStore &
   ProgressListener & {
     /** Used to yield to the event loop. */
     readonly clock: Clock;
-    /** A restore by time uses its own. */
+    /** Called for each replayed entry. A restore by time ignores it. */
     readonly dateEntry?: DateEntry;
   };
 
