@@ -43,7 +43,8 @@ const simulatedTests = [
   'test/**/damaged-files.test.ts',
 ];
 
-const cores = availableParallelism();
+/** Each worker claims one of the 45 ranges of `freePorts`, so a larger machine starts no more workers. */
+const cores = Math.min(availableParallelism(), 16);
 
 // Test files share their worker's modules, which cuts 40 small files from 4.7 s to 0.5 s. Tests must
 // undo any changes to their process.

@@ -1,7 +1,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -119,37 +120,48 @@ export class Scratch {
 }
 
 /**
- * The lowest port to use. The range lies below the ephemeral ports, which an outgoing connection
+ * The lowest port to use. The ranges lie below the ephemeral ports, which an outgoing connection
  * could take while a node is down.
  */
 const lowestPort = 10_000;
-/**
- * Concurrent drills use separate ranges, because a node may start long after its port was found
- * free.
- */
-const portsEach = 1000;
-const { VITEST_POOL_ID: testWorker } = process.env;
-const rangeNumber = testWorker === undefined ? process.pid : process.ppid + Number(testWorker);
-const firstPort = lowestPort + portsEach * (rangeNumber % 22);
-
-/** The ports handed out most recently, so that concurrent clusters in this process never share one. */
-const allocated = new Set<number>();
+const portsEach = 500;
+const rangeCount = 45;
 
 /** The stored data of the releases names its nodes' ports, so its tests cannot use others. */
 const isRecordedInSamples = (port: number): boolean =>
   (port >= 15_100 && port <= 15_399) || (port >= 29_146 && port <= 29_149);
 
-/** Returns ports on 127.0.0.1 that were just free. No port is returned twice within 500. */
+/**
+ * Claims a range by listening on its first port until this process ends. Drills and test workers
+ * must not share a range, because a port is closed before its server starts and after it stops.
+ */
+async function claimRange(): Promise<number> {
+  const start = randomInt(rangeCount);
+  for (let i = 0; i < rangeCount; i++) {
+    const first = lowestPort + portsEach * ((start + i) % rangeCount);
+    if ((await tryListen(first)) !== null) return first;
+  }
+  throw new Error(
+    `all ${rangeCount} ranges of ports are in use; run fewer tests or drills at once`,
+  );
+}
+
+let range: Promise<number> | undefined;
+let lastOffset = 0;
+
+/** Returns ports on 127.0.0.1 that were just free. A port recurs only after the rest of the range. */
 export async function freePorts(count: number): Promise<number[]> {
+  range ??= claimRange();
+  const first = await range;
   const ports: number[] = [];
-  for (let tries = 0; ports.length < count; tries++) {
-    if (tries > 100 * count) throw new Error('found no free ports');
-    const port = randomInt(firstPort, firstPort + portsEach);
-    if (allocated.has(port) || isRecordedInSamples(port)) continue;
-    allocated.add(port);
-    const [oldest = port] = allocated;
-    if (allocated.size > portsEach / 2) allocated.delete(oldest);
-    if (await isFree(port)) ports.push(port);
+  for (let tries = 1; ports.length < count; tries++) {
+    if (tries === portsEach) throw new Error(`found no ${count} free ports above ${first}`);
+    lastOffset = (lastOffset % (portsEach - 1)) + 1;
+    const port = first + lastOffset;
+    const server = isRecordedInSamples(port) ? null : await tryListen(port);
+    if (server === null) continue;
+    await once(server.close(), 'close');
+    ports.push(port);
   }
   return ports;
 }
@@ -166,9 +178,9 @@ export function isListening(address: string): Promise<boolean> {
   }).finally(() => socket.destroy());
 }
 
-const isFree = (port: number): Promise<boolean> =>
+const tryListen = (port: number): Promise<Server | null> =>
   new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+    const server = createServer((socket) => socket.destroy()).unref();
+    server.once('error', () => resolve(null));
+    server.listen(port, '127.0.0.1', () => resolve(server));
   });

@@ -8,6 +8,8 @@ export { freeAddresses as findFreeAddresses } from '../../firedrills/support/pro
 
 export const findFreePort = async (): Promise<number> => (await freePorts(1))[0];
 
+export const findFreeAddress = async (): Promise<string> => `127.0.0.1:${await findFreePort()}`;
+
 /** Listens on a port that no other test's server takes after this one has closed. Returns the port. */
 export async function listenOnOwnPort(server: Server, host = '127.0.0.1'): Promise<number> {
   const port = await findFreePort();

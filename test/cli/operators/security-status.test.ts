@@ -6,8 +6,9 @@ import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
 import { formatOpenAccess } from '../../../src/cli/operators/open-access.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
-import { findStableAddress, TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { nodeTls, pemFile } from '../../support/certificates.ts';
+import { findFreeAddress } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
 import { createSurvey, health, idA, idB, idC, idD, member } from '../fake-survey.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
@@ -101,7 +102,7 @@ describe('a node with other settings', () => {
     const own = new TestNodes();
     try {
       const { address } = await own.start('0', options);
-      const uri = `${start}&ca=${address}&ca=${await findStableAddress()}`;
+      const uri = `${start}&ca=${address}&ca=${await findFreeAddress()}`;
       expect((await run(uri, 'get', '/a')).errors).toMatch(reason);
     } finally {
       await own.end();
@@ -172,9 +173,9 @@ describe('a node with other settings', () => {
 
 describe('a missing replica', () => {
   async function startWithReplica() {
-    const listen = await findStableAddress();
-    const first = await nodes.start('0', { listen });
-    const options = { isReplica: true, attach: [listen], listen: await findStableAddress() };
+    const first = await nodes.start('0');
+    const listen = first.address;
+    const options = { isReplica: true, attach: [listen], listen: await findFreeAddress() };
     const replica = await nodes.start('r', options);
     const client = await nodes.client(first);
     await until(async () => (await client.health()).recordedReplicas.length === 1);
@@ -213,7 +214,7 @@ describe('a missing replica', () => {
 
   test('does not degrade the cluster while it is silent, and the printed command dismisses it', async () => {
     const { address } = await nodes.start('0');
-    await run(address, 'put', `/ctl/replicas/${idD}`, await findStableAddress());
+    await run(address, 'put', `/ctl/replicas/${idD}`, await findFreeAddress());
     await run(address, 'put', `/ctl/replicas/${idC}`, 'no \x1b address');
     await run(address, 'put', `/ctl/replicas/${idB}`, address);
     const { missingReplicas, problems, verdict } = await getStatus(address);

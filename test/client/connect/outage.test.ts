@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { startNode } from '../../../src/server/embed/index.ts';
+import { findFreeAddress } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
 import { connected, silentPort } from '../fake-server.ts';
 import { collectWarnings } from '../warnings.ts';
@@ -46,7 +47,7 @@ it('says how to give a secret only to a client that has none @slow', async () =>
 
 it('warns of a registration that another cluster has ended, unless its signal has a listener @slow', async () => {
   const warnings = collectWarnings();
-  const first = await startNode();
+  const first = await startNode({ listen: await findFreeAddress() });
   const client = await connected(first.address);
   const register = (service) => client.register(service, { address: '10.0.0.1:80', id: 'a' });
   const signals = [(await register('polled')).lost, (await register('heard')).lost];

@@ -15,7 +15,7 @@ const env = {
   AWS_ACCESS_KEY_ID: 'test',
   AWS_SECRET_ACCESS_KEY: 'test',
   AWS_EC2_METADATA_DISABLED: 'true',
-  AWS_ENDPOINT_URL: 'http://127.0.0.1:21999',
+  AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
   DOOZERD_WEB: 'false',
 };
 

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { openDisk, parseHostPort } from '../../../src/io/system/index.ts';
 import { idOf } from '../../support/cluster.ts';
+import { findFreeAddress } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
 import { TestPeer } from '../peer/websocket/support.ts';
 import { read, TestNodes } from './support/test-nodes.ts';
@@ -18,7 +19,7 @@ const get = (address, path) =>
   );
 
 test('a node that loads slowly is live but not ready, tells its peers so, and logs its progress', async () => {
-  const first = await nodes.start('a', { etcd: '127.0.0.1:0' });
+  const first = await nodes.start('a', { etcd: await findFreeAddress() });
   const { address, etcdAddress } = first;
   const client = await nodes.client(first);
   await client.set('/a', 'stored', -1);

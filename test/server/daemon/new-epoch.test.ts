@@ -14,7 +14,6 @@ import { eventually, until } from '../../support/until.ts';
 import { FakeLogCluster } from '../backup/fake-log-cluster.ts';
 import {
   captureLog,
-  findStableAddress,
   read,
   runOfflineCommand,
   slots,
@@ -105,7 +104,6 @@ test('a replica follows its cluster into the new epoch and never returns to the 
   const attach = daemons.map(({ address }) => address);
   const replica = await nodes.start('r', {
     ...captureLog().options,
-    listen: await findStableAddress(),
     attach,
     isReplica: true,
   });
@@ -178,8 +176,9 @@ test('--copy starts another cluster while the original runs, and ignores the sto
 });
 
 test('a copy does not change the address of the original node @slow', async () => {
-  const listen = await findStableAddress();
-  await (await nodes.start('0', { listen, minVoters: 1 })).stop();
+  const original = await nodes.start('0', { minVoters: 1 });
+  const listen = original.address;
+  await original.stop();
   cpSync(nodes.data('0'), nodes.data('copy'), { recursive: true });
   await newEpoch('--yes', '--copy', nodes.data('copy'));
   const log = captureLog();

@@ -37,7 +37,8 @@ test('a node holds the ports that the system chose from its start, through a rej
     opened.push(this.address);
   });
   const anyPort = '127.0.0.1:0';
-  const second = await nodes.start('b', { attach: [first.address], web: anyPort, etcd: anyPort });
+  const ports = { listen: anyPort, web: anyPort, etcd: anyPort };
+  const second = await nodes.start('b', { attach: [first.address], ...ports });
   const id = await (await nodes.client(second)).self();
   await (await nodes.client(first)).changeMembership({ kind: 'remove', id }, null);
   await until(() => opened.length === 6, 'the node listens again');

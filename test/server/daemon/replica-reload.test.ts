@@ -9,15 +9,10 @@ import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { ReplicaInstance } from '../../../src/server/lifecycle/index.ts';
 import { WaitLogger } from '../../../src/server/lifecycle/wait-logger.ts';
 import { Replica } from '../../../src/server/node/index.ts';
+import { findFreeAddress } from '../../support/free-addresses.ts';
 import { pickColumns } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
-import {
-  captureLog,
-  findStableAddress,
-  runOfflineCommand,
-  TestNodes,
-  whileRunning,
-} from './support/test-nodes.ts';
+import { captureLog, runOfflineCommand, TestNodes, whileRunning } from './support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => {
@@ -27,8 +22,7 @@ afterEach(() => {
 
 async function startReplica(options: Partial<DaemonOptions>) {
   const log = captureLog();
-  const listen = await findStableAddress();
-  const replica = await nodes.start('r', { ...options, ...log.options, listen, isReplica: true });
+  const replica = await nodes.start('r', { ...options, ...log.options, isReplica: true });
   const countStarts = () => log.text().split('"listening"').length - 1;
   const untilReloaded = () =>
     whileRunning(
@@ -71,7 +65,7 @@ describe.each(
   });
 
   test('does not reload from the epoch that it has left', async () => {
-    const [oldAddress, newAddress] = [await findStableAddress(), await findStableAddress()];
+    const [oldAddress, newAddress] = [await findFreeAddress(), await findFreeAddress()];
     const old = await nodes.start('old', { listen: oldAddress });
     const { replica, countStarts, untilReloaded } = await startReplica({
       ...storage,

@@ -1,15 +1,18 @@
 // Starts real nodes that serve the etcd API.
+
 import { type ClientTls, GrpcClient } from '../../../../firedrills/support/etcd/grpc-client.ts';
 import { type Client, connect } from '../../../../src/client/connect/index.ts';
+import { systemRandom } from '../../../../src/io/system/index.ts';
 import {
-  allocateInitialMembers,
   type Daemon,
   type DaemonOptions,
   startDaemon,
 } from '../../../../src/server/daemon/index.ts';
 import type { StartNodeOptions } from '../../../../src/server/embed/index.ts';
 import { resolveNodeConfig } from '../../../../src/server/embed/options.ts';
+import { generateNodeId } from '../../../../src/server/lifecycle/index.ts';
 import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
+import { findFreeAddresses } from '../../../support/free-addresses.ts';
 import { rejectUnknownOptions } from '../../../support/options.ts';
 import { until } from '../../../support/until.ts';
 import { daemonOptionNames } from '../../daemon/support/option-names.ts';
@@ -47,8 +50,9 @@ export class EtcdNode {
   ): Promise<EtcdNode> {
     rejectUnknownOptions(overrides, daemonOptionNames);
     const log: string[] = [];
+    const [listen, etcd] = await findFreeAddresses(2);
     const daemon = await startDaemon({
-      ...resolveNodeConfig({ etcd: '127.0.0.1:0', ...options }),
+      ...resolveNodeConfig({ listen, etcd, ...options }),
       version: '0.3.0',
       writeLog: (line) => log.push(line.toString()) && line.length,
       ...overrides,
@@ -102,9 +106,10 @@ export class EtcdNode {
 
 /** Starts `count` voters in memory, and resolves once all have published their etcd URLs. */
 export async function startEtcdCluster(count = 3, options: StartNodeOptions = {}) {
-  const members = await allocateInitialMembers(count);
+  const addresses = await findFreeAddresses(count);
+  const founders = new Map(addresses.map((address) => [generateNodeId(systemRandom()), address]));
   const nodes = (await Promise.all(
-    members.map(({ listen, ...member }) => EtcdNode.start({ ...options, listen }, member)),
+    addresses.map((listen) => EtcdNode.start({ ...options, listen }, { founders })),
   )) as [EtcdNode, EtcdNode, EtcdNode, ...EtcdNode[]];
   for (const node of nodes) {
     const client = node.grpc();

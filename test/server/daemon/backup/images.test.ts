@@ -4,8 +4,9 @@ import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { startProgram } from '../../../cli/program.ts';
+import { findFreeAddress } from '../../../support/free-addresses.ts';
 import { until } from '../../../support/until.ts';
-import { findStableAddress, runOfflineCommand, TestNodes } from '../support/test-nodes.ts';
+import { runOfflineCommand, TestNodes } from '../support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -107,7 +108,7 @@ test('a copy that loses the race blocks the automatic restore until the real clu
 });
 
 test('empty nodes do not restore from a retired store, and a forced restore holds the keys', async () => {
-  const [old, listen] = [await createStore('old'), await findStableAddress()];
+  const [old, listen] = [await createStore('old'), await findFreeAddress()];
   await takeImage(old, { listen });
   for (let i = 0; i < 2; i++) expect((await doozer('backup', 'retire', old.url)).status).toBe(0);
   expect((await doozer('backup', 'retire', '--cluster', 'other', old.url)).text).toContain(

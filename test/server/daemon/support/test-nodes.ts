@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFailed } from 'vitest';
-import { freePorts } from '../../../../firedrills/support/processes.ts';
 import { doozerd } from '../../../../src/cli/doozerd/main.ts';
 import { type Client, type ConnectOptions, connect } from '../../../../src/client/connect/index.ts';
 import { connectOptionNames } from '../../../../src/client/connect/options.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../../../src/server/daemon/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
+import { findFreeAddress } from '../../../support/free-addresses.ts';
 import { rejectUnknownOptions } from '../../../support/options.ts';
 import { until } from '../../../support/until.ts';
 import { daemonOptionNames } from './option-names.ts';
@@ -34,7 +34,7 @@ export class TestNodes {
     rejectUnknownOptions(options, daemonOptionNames);
     const daemon = await startDaemon({
       clusterName: 'test',
-      listen: '127.0.0.1:0',
+      listen: options.listen ?? (await findFreeAddress()),
       attach: [],
       bootUri: null,
       web: null,
@@ -101,13 +101,6 @@ export class TestNodes {
     expectNoBlockingReads();
   }
 }
-
-/**
- * Returns an address for a node that closes its port and opens it again. Meanwhile the kernel could
- * give a port that it has chosen to any other process.
- */
-export const findStableAddress = async (): Promise<string> =>
-  `127.0.0.1:${(await freePorts(1))[0]}`;
 
 /** Collects the log of the node that is started with `options`, and prints it if the test fails. */
 export function captureLog() {

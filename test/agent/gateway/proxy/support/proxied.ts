@@ -15,7 +15,11 @@ import { proxyTimeouts } from '../../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../../src/base/index.ts';
 import { systemClock } from '../../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
-import { findFreePort, listenOnOwnPort } from '../../../../support/free-addresses.ts';
+import {
+  findFreeAddress,
+  findFreePort,
+  listenOnOwnPort,
+} from '../../../../support/free-addresses.ts';
 import { rejectUnknownOptions, splitNames } from '../../../../support/options.ts';
 import { FakeServiceDirectory } from './directory.ts';
 
@@ -45,7 +49,7 @@ export async function startProxy(parts: Partial<ProxyDeps> = {}): Promise<Proxie
   };
   const proxy = new HttpProxy({ directory, ...defaults, ...parts, timeouts });
   onTestFinished(() => proxy.stop());
-  const address = await proxy.listen('127.0.0.1:0');
+  const address = await proxy.listen(await findFreeAddress());
   return { proxy, directory, port: Number(address.split(':')[1]) };
 }
 

@@ -12,6 +12,7 @@ import {
   type ClientListenerDeps,
 } from '../../../../../src/server/api/listeners/index.ts';
 import { Server, type ServerDeps } from '../../../../../src/server/api/rpc/index.ts';
+import { findFreeAddress } from '../../../../support/free-addresses.ts';
 import { rejectUnknownOptions, splitNames } from '../../../../support/options.ts';
 import { sha256 } from '../../rpc/support/accounts.ts';
 import { describe } from '../../rpc/support/doozer.ts';
@@ -60,7 +61,7 @@ export class ServedNode {
   readonly server: Server;
   readonly listener: ClientListener;
 
-  constructor(options: ServedNodeOptions = {}) {
+  constructor(options: ServedNodeOptions = {}, address = '127.0.0.1:0') {
     rejectUnknownOptions(options, optionNames);
     const { clock = realClock } = options;
     this.server = new Server({
@@ -82,7 +83,7 @@ export class ServedNode {
       limits: options.limits ?? {},
     });
     this.listener = new ClientListener({
-      address: '127.0.0.1:0',
+      address,
       server: this.server,
       clock,
       logger: silentLogger,
@@ -98,7 +99,7 @@ export class ServedNode {
 
   /** Starts the listener, and stops it when the test ends. */
   static async open(options: ServedNodeOptions = {}): Promise<ServedNode> {
-    const served = new ServedNode(options);
+    const served = new ServedNode(options, await findFreeAddress());
     await served.listener.start();
     onTestFinished(() => served.listener.stop());
     return served;
