@@ -38,6 +38,8 @@ export class ClockHistory {
   /** The revision when the clock first passed the requested time. */
   #firstRevision: number | null = null;
   #largestStepBackMs = 0;
+  /** The cluster time until which a step back can match a step forward before the requested time. */
+  #undecidedUntilMs = 0;
   /** What a step forward over the requested time may mean, if no step back matches it. */
   #jump: { readonly revisionBeforeTerm: number } | 'ahead' | null = null;
   /** True if a step may match one from before the replay. `findCorrections` sets it. */
@@ -52,10 +54,17 @@ export class ClockHistory {
     const [last, offsetMs] = [this.#spans.at(-1), wallMs - clusterMs];
     if (clusterMs + Math.max(offsetMs, last?.offsetMs ?? offsetMs) > this.#targetMs)
       this.#firstRevision ??= revision;
+    const stepMs = offsetMs - (last?.offsetMs ?? offsetMs);
+    if (wallMs <= this.#targetMs && stepMs >= (isNewTerm ? skewMsMax : stepMsMin))
+      this.#undecidedUntilMs = Math.max(this.#undecidedUntilMs, clusterMs + stepMs + settleMs);
     if (last?.offsetMs === offsetMs && !isNewTerm) last.lastClusterMs = clusterMs;
     else this.#spans.push({ ...reading, offsetMs, lastClusterMs: clusterMs });
     return wallMs;
   };
+
+  /** Returns true if later entries may still show that the clock was ahead at the requested time. */
+  readonly needsLaterEntries = (): boolean =>
+    (this.#spans.at(-1)?.lastClusterMs ?? 0) < this.#undecidedUntilMs;
 
   /**
    * Returns no correction if the clock needs none, and two if outages hide the size of its error. The

@@ -29,10 +29,12 @@ import {
 } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt } from './seal.ts';
+import { unlessFuture } from './store-clock.ts';
 import { listEpochs } from './stored-epochs.ts';
 import type { NodeLog, VerificationReport } from './types.ts';
 import {
   checkSpaceForRestore,
+  findLatestUploadMs,
   findVerifiedFullCopy,
   listVerifications,
   storeNodeState,
@@ -131,13 +133,10 @@ class MaintenanceRun {
     const small = findUnmerged(epochObjects.increments).filter(
       ({ lastIndex }) => lastIndex > (full?.index ?? 0),
     );
-    if (isDue((small[0]?.storedAtMs ?? nowMs) + limits.backupMaintenanceMs)) {
+    if (isDue(unlessFuture(small[0]?.storedAtMs ?? nowMs, nowMs) + limits.backupMaintenanceMs)) {
       await this.tryStep(() => mergeIncrements(this.#deps, inventory.lineage, small));
     }
-    const dueMs = verificationDueMs(
-      epochObjects,
-      inventory.verifications.at(-1)?.storedAtMs ?? null,
-    );
+    const dueMs = verificationDueMs(epochObjects, inventory.verifications, nowMs);
     const gap = findGap(findChainBase(epochObjects.fullCopies), epochObjects.increments);
     if (gap === null && !isDue(dueMs)) return this.#buildReport(inventory, proof);
     const result = await this.tryStep(() => this.#testRestoreOrStoreFullCopy(inventory));
@@ -226,8 +225,8 @@ class MaintenanceRun {
     known: VerificationReport,
   ): Promise<VerificationReport> {
     const { fullCopies, increments } = epochObjects;
-    const proofs = [await findVerifiedFullCopy(this.#deps, fullCopies), verifications.at(-1)];
-    const atMs = Math.max(...proofs.map((proof) => proof?.storedAtMs ?? 0)) || null;
+    const proofs = [await findVerifiedFullCopy(this.#deps, fullCopies), ...verifications];
+    const atMs = findLatestUploadMs(proofs, nowMs) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
     const tookMs = isOwn ? known.tookMs : null;
     const isDeletionDenied = this.#isDeletionDenied;
@@ -238,7 +237,8 @@ class MaintenanceRun {
       ...(await checkSpaceForRestore(this.#deps, epochObjects)),
     };
     const { failedMs, trouble } = known;
-    if (failedMs !== null && failedMs >= (atMs ?? 0)) return { ...summary, failedMs, trouble };
+    if (failedMs !== null && unlessFuture(failedMs, nowMs) >= (atMs ?? 0))
+      return { ...summary, failedMs, trouble };
     const sinceMs = atMs ?? (increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs;
     const isLate = nowMs - sinceMs >= limits.backupUnverifiedMs;
     const problem = isLate
@@ -278,9 +278,13 @@ class MaintenanceRun {
   }: StoreInventory): Promise<void> {
     const { logger, wallMs } = this.#deps;
     // A directory has the node's clock, so time without test restores may be a jump of both clocks.
-    const tests = [epochObjects.fullCopies.at(-1), verifications.at(-1)];
-    const testedMs = Math.max(...tests.map((test) => test?.storedAtMs ?? 0)) || nowMs;
-    const extraMs = Math.max(0, nowMs - testedMs - limits.backupUnverifiedMs);
+    // The tests of the last day do not count, so that the operator has that long to correct them.
+    const thenMs = nowMs - limits.backupFullMs;
+    const tests = [...epochObjects.fullCopies, ...verifications].filter(
+      ({ storedAtMs }) => storedAtMs <= thenMs,
+    );
+    const testedMs = findLatestUploadMs(tests, nowMs) || thenMs;
+    const extraMs = Math.max(0, thenMs - testedMs - limits.backupUnverifiedMs);
     const { dailyMs, everyMs } = this.#deps.retentionPolicy;
     const retentionPolicy = { everyMs: everyMs + extraMs, dailyMs: dailyMs + extraMs };
     let endMs: number | null = null;
@@ -312,7 +316,8 @@ class MaintenanceRun {
       if (state === 'begun' && objects.fullCopies.some(({ isComplete }) => isComplete))
         endMs = storedAtMs;
     }
-    await this.#deps.store.remove(verifications.slice(0, -1).map(({ name }) => name));
+    const obsolete = verifications.filter((it) => unlessFuture(it.storedAtMs, nowMs) < testedMs);
+    await this.#deps.store.remove(obsolete.map(({ name }) => name));
     if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');
   }
 }

@@ -98,8 +98,8 @@ export async function restore(
   const storeNowMs = await readStoreTime(deps.store, target.wallMs);
   const fulls = redateFullCopies(stored, storeNowMs);
   if (fulls[0] !== undefined && startMs !== undefined) fulls[0] = { ...fulls[0], wallMs: startMs };
-  const restoreWith = (some: readonly StoredFullCopy[]) => (dateEntry: DateEntry) =>
-    restoreFrom({ ...deps, storeNowMs, startMs, dateEntry }, lineage, some, target);
+  const restoreWith = (some: readonly StoredFullCopy[]) => (dating: Dating) =>
+    restoreFrom({ ...deps, storeNowMs, startMs, ...dating }, lineage, some, target);
   const clock = new ClockHistory(target.wallMs);
   const result = await restoreByClock(clock, restoreWith(fulls));
   const index = fulls.findLast((full) => full.wallMs <= target.wallMs)?.index;
@@ -125,17 +125,20 @@ export async function restore(
   }
 }
 
+type Dating = Pick<ReplayDeps, 'dateEntry' | 'needsLaterEntries'>;
+
 /** Restores with the recorded times, and again with each correction that they turn out to need. */
 async function restoreByClock(
   clock: ClockHistory,
-  restoreWith: (dateEntry: DateEntry) => Promise<RestoredState>,
+  restoreWith: (dating: Dating) => Promise<RestoredState>,
 ): Promise<RestoredState> {
-  let chosen = await restoreWith(clock.record);
+  const { needsLaterEntries, record } = clock;
+  let chosen = await restoreWith({ dateEntry: record, needsLaterEntries });
   const others: number[] = [];
   for (const correction of clock.findCorrections().toReversed()) {
     others.unshift(chosen.state.revision);
     await chosen.values.close();
-    chosen = await restoreWith(correction);
+    chosen = await restoreWith({ dateEntry: correction });
   }
   return { ...chosen, clockWarning: clock.describeAmbiguity(chosen.state.revision, others) };
 }
@@ -194,6 +197,8 @@ type ReplayDeps = RestoreDeps & {
   readonly storeNowMs?: number;
   /** See `restore`. */
   readonly startMs?: number | undefined;
+  /** Extends the replay beyond the target, without changing the result. */
+  readonly needsLaterEntries?: () => boolean;
 };
 
 /** Loads the latest usable full copy. Adds the reasons for skipping later ones to `damage`. */
@@ -443,16 +448,17 @@ class LogReplay {
 
   /** Verifies the restored state by replaying further, up to the next digest of a majority. */
   async #verifyResult({ lastEntry }: RestoredState): Promise<void> {
+    const isVerified = (): boolean => this.#verifiedIndex >= lastEntry.index;
     while (
       this.#lastAppliedEntry.index < this.#lastStoredIndex &&
-      this.#verifiedIndex < lastEntry.index
+      (!isVerified() || this.#deps.needsLaterEntries?.())
     ) {
       const increment = await this.#tryReadNextIncrement();
       if (increment === null) return;
       try {
         await this.#applyIncrement(increment, { kind: 'newest' });
       } catch (error) {
-        if (error instanceof LaterReleaseError) return;
+        if (error instanceof LaterReleaseError || (isCorrupt(error) && isVerified())) return;
         throw error;
       }
     }

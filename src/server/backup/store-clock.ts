@@ -1,5 +1,6 @@
 // Uses the store's clock to recognise times from a node's clock that ran ahead. The store's clock
 // can be wrong too, so it counts only together with other evidence.
+import { limits } from '../../base/index.ts';
 import type { ObjectStore } from '../../io/interfaces/index.ts';
 import type { StoredFullCopy } from './catalogue.ts';
 
@@ -7,6 +8,13 @@ import type { StoredFullCopy } from './catalogue.ts';
 const skewMsMax = 5000;
 
 export const isAhead = (ms: number, ofMs: number): boolean => ms > ofMs + skewMsMax;
+
+/**
+ * Returns 0 for an upload time from a clock that ran far ahead, as a directory's can, so that it
+ * postpones no work. The margin covers the uploads since `storeNowMs` was read.
+ */
+export const unlessFuture = (storedAtMs: number, storeNowMs: number): number =>
+  storedAtMs > storeNowMs + limits.backupFullMs ? 0 : storedAtMs;
 
 /**
  * Dates an object whose predecessor has the time `previousMs`. Times stay in order, in case the

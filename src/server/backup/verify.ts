@@ -1,5 +1,6 @@
 // Verification by test restore. The result is stored as a full copy, which verifies all increments
 // since the previous one.
+
 import { ClusterError, formatByteSize, type Lineage, limits, noBytes } from '../../base/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
@@ -14,6 +15,7 @@ import { type RestoreDeps, restore } from './restore.ts';
 import { type EpochObjects, finalIncrements } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
+import { unlessFuture } from './store-clock.ts';
 import type { VerificationReport } from './types.ts';
 
 /** Returns the latest full copy, and the increments that a restore applies to it. */
@@ -39,14 +41,26 @@ export async function checkSpaceForRestore(
   };
 }
 
+/** Returns 0 if there is no upload with a credible time. */
+export const findLatestUploadMs = (
+  objects: readonly ({ readonly storedAtMs: number } | null)[],
+  nowMs: number,
+): number => Math.max(0, ...objects.map((it) => unlessFuture(it?.storedAtMs ?? 0, nowMs)));
+
 /** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
-export function verificationDueMs(objects: EpochObjects, verifiedMs: number | null): number | null {
+export function verificationDueMs(
+  objects: EpochObjects,
+  verifications: readonly StoredObject[],
+  nowMs: number,
+): number | null {
   const { latest, since } = findLatestObjects(objects);
   const [first] = since;
   if (first === undefined) {
     // Verify periodically even without new data, because stored objects can be damaged while the
     // cluster is idle.
-    return latest ? Math.max(latest.storedAtMs, verifiedMs ?? 0) + limits.backupFullMs : null;
+    return latest
+      ? findLatestUploadMs([latest, ...verifications], nowMs) + limits.backupFullMs
+      : null;
   }
   const bytesMax = Math.max(limits.backupFullBytesMin, latest?.sizeBytes ?? 0);
   let bytes = 0;
@@ -54,7 +68,7 @@ export function verificationDueMs(objects: EpochObjects, verifiedMs: number | nu
     bytes += log.sizeBytes;
     return bytes > bytesMax;
   });
-  const byAge = (latest ?? first).storedAtMs + limits.backupFullMs;
+  const byAge = unlessFuture((latest ?? first).storedAtMs, nowMs) + limits.backupFullMs;
   return Math.min(byAge, beyond?.storedAtMs ?? byAge);
 }
 

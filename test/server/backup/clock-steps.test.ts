@@ -3,7 +3,14 @@ import { describe, expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
 import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
 import { scale } from '../../support/scale.ts';
-import { createBackupFixture, dayMs, firstFrom, fullCopyNames, hourMs } from './fixture.ts';
+import {
+  createBackupFixture,
+  dayMs,
+  firstFrom,
+  fullCopyNames,
+  hourMs,
+  incrementNames,
+} from './fixture.ts';
 
 /** Writes once a second, and records the correct time shortly after each write. */
 async function createClockFixture(options) {
@@ -186,6 +193,32 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
     },
   );
 
+  test.each([
+    [400_000, 0],
+    [hourMs, 0],
+    [hourMs, 20_000],
+  ])(
+    'selects the true state for a time that the clock showed %i ms early, after %i ms down',
+    async (aheadMs, downMs) => {
+      const { at, clock, restart, stepClock, store, write } = await withOutage(0);
+      await clock.advance(2 * hourMs);
+      await write(1);
+      await (downMs > 0 ? restart(downMs, aheadMs) : stepClock(aheadMs));
+      // A restore replays up to the next digest anyway, so the correction must come later.
+      const [, early] = await write(300);
+      await stepClock(-aheadMs);
+      const last = (await write(2)).at(-1);
+      await clock.advance(aheadMs);
+      const [after] = await write(1);
+      // Merging gives old entries a late upload time.
+      for (const object of store.objects.values()) object.storedMs = after.wallMs;
+      expect(await at({ wallMs: early.wallMs + aheadMs })).toEqual({
+        revision: last.revision,
+        clockWarning: setBack,
+      });
+    },
+  );
+
   test('keeps later times exact once a small correction has settled', async () => {
     const { at, clock, stepClock, write } = await withOutage(0);
     await clock.advance(11 * 60_000);
@@ -310,6 +343,23 @@ test('a restore by time detects that the clock was set back, even if a full copy
   });
 });
 
+test('a wrong digest during the search for a step back does not fail an earlier restore', async () => {
+  const { at, copier, fakeCluster, one, stepClock, write } = await createClockFixture();
+  await one.stop();
+  const node = fakeCluster.node();
+  const spoil = (point) => (point.index > 300 ? { ...point, digest: '0'.repeat(32) } : point);
+  const entries = async (...args) => {
+    const answer = await node.entries(...args);
+    return { ...answer, digests: answer.digests.map(spoil) };
+  };
+  copier({ ...node, entries });
+  await write(2);
+  await stepClock(2000);
+  const [, { revision, wallMs }] = await write(400);
+  expect(await at({ wallMs: wallMs + 2000 })).toEqual({ revision, clockWarning: null });
+  await expect(at({ wallMs: wallMs + 400_000 })).rejects.toThrow('differs');
+});
+
 test('after a clock that ran ahead is corrected, a restore warns only for times that the clock showed twice', async () => {
   const { write, stepClock, at } = await createClockFixture();
   await write(2);
@@ -414,7 +464,7 @@ test.each([
   },
 );
 
-describe('maintenance keeps the earlier states', () => {
+describe('maintenance', () => {
   /** Has two daily full copies, and a write after them. */
   async function withHistory() {
     const fixture = await createClockFixture();
@@ -426,6 +476,7 @@ describe('maintenance keeps the earlier states', () => {
       await clock.advance(hours * hourMs);
       scheduler.stop();
       ({ one } = copier());
+      return scheduler.verificationReport;
     };
     const moments = await write(2);
     for (let day = 0; day < 2; day++) {
@@ -439,15 +490,59 @@ describe('maintenance keeps the earlier states', () => {
     return { ...fixture, maintain, expectKept };
   }
 
-  test('if it runs while the clocks of the node and the store are ahead', async () => {
-    const { expectKept, maintain, stepClock } = await withHistory();
-    await stepClock(21 * dayMs);
-    await maintain(1.02);
-    await stepClock(-21 * dayMs);
-    await expectKept();
+  test.each([1.02, 23])(
+    'keeps the earlier states if the clocks of the node and the store are ahead for %d hours',
+    async (hours) => {
+      const { expectKept, maintain, stepClock } = await withHistory();
+      await stepClock(21 * dayMs);
+      await maintain(hours);
+      await stepClock(-21 * dayMs);
+      await expectKept();
+    },
+  );
+
+  test('expires the earlier states a day after a long outage', async () => {
+    const { clock, expectKept, maintain } = await withHistory();
+    await clock.advance(21 * dayMs);
+    await maintain(27);
+    await expect(expectKept()).rejects.toThrow('the backup starts later');
   });
 
-  test('if those clocks were behind at the last write', async () => {
+  test.each([
+    ['a full copy', 0, 0],
+    ['a full copy', 0, 2],
+    ['the record of a test', 26, 0],
+    ['the record of a test', 26, 2],
+  ])(
+    'still verifies daily after it stored %s while those clocks were ahead (%i hours idle, %i later writes)',
+    async (_, idleHours, writeCount) => {
+      const { clock, fakeCluster, maintain, stepClock, write } = await withHistory();
+      await maintain(idleHours);
+      await stepClock(21 * dayMs);
+      await maintain(1.02);
+      await stepClock(-21 * dayMs);
+      await write(writeCount);
+      const { atMs, trouble } = await maintain(72);
+      const ageMs = fakeCluster.wallFrom + clock.now() - atMs;
+      expect([ageMs >= 0, ageMs <= 25 * hourMs, trouble]).toEqual([true, true, null]);
+    },
+  );
+
+  test('still merges after an upload while those clocks were ahead', async () => {
+    const { maintain, stepClock, store, write } = await withHistory();
+    await maintain(2);
+    await stepClock(21 * dayMs);
+    await write(1);
+    await stepClock(-21 * dayMs);
+    await write(3);
+    const countMerged = () =>
+      incrementNames(store).filter((name) => name.includes('-final')).length;
+    const before = countMerged();
+    await maintain(2);
+    expect(countMerged()).toBe(before + 1);
+  });
+
+  test('keeps the earlier states if those clocks were behind at the last write', async () => {
     const { expectKept, maintain, stepClock, write } = await withHistory();
     await maintain(26);
     await stepClock(-21 * dayMs);
