@@ -17,3 +17,9 @@ test('a leader reports the truth after a rollback of the store has erased its ob
   expect(lines.join('\n')).toMatch(/A1 error objected.*the store returns/s);
   expect(run.outcome().violation).toBe(null);
 });
+
+test('the last write before a power cut keeps its time if an increment ends with it', async () => {
+  const run = new ImageRun(76242162);
+  await drive(run);
+  expect(run.outcome().violation).toBe(null);
+});

@@ -38,7 +38,7 @@ export class ClockHistory {
   /** The revision when the clock first passed the requested time. */
   #firstRevision: number | null = null;
   #largestStepBackMs = 0;
-  /** The cluster time until which a step back can match a step forward before the requested time. */
+  /** The cluster time until which the replay looks for the step back that matches a step forward. */
   #undecidedUntilMs = 0;
   /** What a step forward over the requested time may mean, if no step back matches it. */
   #jump: { readonly revisionBeforeTerm: number } | 'ahead' | null = null;
@@ -55,8 +55,10 @@ export class ClockHistory {
     if (clusterMs + Math.max(offsetMs, last?.offsetMs ?? offsetMs) > this.#targetMs)
       this.#firstRevision ??= revision;
     const stepMs = offsetMs - (last?.offsetMs ?? offsetMs);
-    if (wallMs <= this.#targetMs && stepMs >= (isNewTerm ? skewMsMax : stepMsMin))
-      this.#undecidedUntilMs = Math.max(this.#undecidedUntilMs, clusterMs + stepMs + settleMs);
+    if (wallMs - stepMs <= this.#targetMs && stepMs >= (isNewTerm ? skewMsMax : stepMsMin)) {
+      const untilMs = clusterMs + Math.min(stepMs, faultMsMin) + settleMs;
+      this.#undecidedUntilMs = Math.max(this.#undecidedUntilMs, untilMs);
+    }
     if (last?.offsetMs === offsetMs && !isNewTerm) last.lastClusterMs = clusterMs;
     else this.#spans.push({ ...reading, offsetMs, lastClusterMs: clusterMs });
     return wallMs;

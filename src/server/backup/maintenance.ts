@@ -22,19 +22,21 @@ import { NodeView } from './node-view.ts';
 import { formatWallTime } from './restore.ts';
 import type { EpochObjects, RetentionPolicy } from './retention.ts';
 import {
+  findDoubtfulMs,
   findMergedBefore,
+  findObsoleteVerifications,
   findPrunable,
   findRetentionBase,
   type RetentionTimes,
 } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt } from './seal.ts';
-import { unlessFuture } from './store-clock.ts';
+import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
 import { listEpochs } from './stored-epochs.ts';
 import type { NodeLog, VerificationReport } from './types.ts';
 import {
   checkSpaceForRestore,
-  findLatestUploadMs,
+  findTestedMs,
   findVerifiedFullCopy,
   listVerifications,
   storeNodeState,
@@ -133,7 +135,7 @@ class MaintenanceRun {
     const small = findUnmerged(epochObjects.increments).filter(
       ({ lastIndex }) => lastIndex > (full?.index ?? 0),
     );
-    if (isDue(unlessFuture(small[0]?.storedAtMs ?? nowMs, nowMs) + limits.backupMaintenanceMs)) {
+    if (isDue(findFirstUploadMs(small) + limits.backupMaintenanceMs)) {
       await this.tryStep(() => mergeIncrements(this.#deps, inventory.lineage, small));
     }
     const dueMs = verificationDueMs(epochObjects, inventory.verifications, nowMs);
@@ -143,7 +145,8 @@ class MaintenanceRun {
     const fullCopies = await listAllFullCopies(this.#deps.store, inventory.lineage);
     const verifications = await listVerifications(this.#deps, inventory.lineage);
     const after = { ...inventory, epochObjects: { ...epochObjects, fullCopies }, verifications };
-    return this.#buildReport(after, { ...proof, ...result });
+    const storeNowMs = await this.#deps.store.nowMs();
+    return this.#buildReport({ ...after, storeNowMs }, { ...proof, ...result });
   }
 
   async #readInventory(mayWork: boolean): Promise<StoreInventory | null> {
@@ -225,8 +228,8 @@ class MaintenanceRun {
     known: VerificationReport,
   ): Promise<VerificationReport> {
     const { fullCopies, increments } = epochObjects;
-    const proofs = [await findVerifiedFullCopy(this.#deps, fullCopies), ...verifications];
-    const atMs = findLatestUploadMs(proofs, nowMs) || null;
+    const verified = await findVerifiedFullCopy(this.#deps, fullCopies);
+    const atMs = findTestedMs(verified, epochObjects, verifications, nowMs) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
     const tookMs = isOwn ? known.tookMs : null;
     const isDeletionDenied = this.#isDeletionDenied;
@@ -277,14 +280,7 @@ class MaintenanceRun {
     verifications,
   }: StoreInventory): Promise<void> {
     const { logger, wallMs } = this.#deps;
-    // A directory has the node's clock, so time without test restores may be a jump of both clocks.
-    // The tests of the last day do not count, so that the operator has that long to correct them.
-    const thenMs = nowMs - limits.backupFullMs;
-    const tests = [...epochObjects.fullCopies, ...verifications].filter(
-      ({ storedAtMs }) => storedAtMs <= thenMs,
-    );
-    const testedMs = findLatestUploadMs(tests, nowMs) || thenMs;
-    const extraMs = Math.max(0, thenMs - testedMs - limits.backupUnverifiedMs);
+    const extraMs = findDoubtfulMs(epochObjects, verifications, nowMs);
     const { dailyMs, everyMs } = this.#deps.retentionPolicy;
     const retentionPolicy = { everyMs: everyMs + extraMs, dailyMs: dailyMs + extraMs };
     let endMs: number | null = null;
@@ -295,11 +291,16 @@ class MaintenanceRun {
       if (state === 'given up' && nowMs - storedAtMs > 2 * limits.backupGraceMs) continue;
       const isNewest = sameLineage(claim.lineage, lineage);
       const objects = isNewest ? epochObjects : await this.#listObjects(claim.lineage);
+      // A clock that was behind may have dated the next epoch before this one's last upload.
+      const lastMs = [...objects.increments, ...objects.fullCopies].reduce(
+        (ms, it) => Math.max(ms, unlessFuture(it.storedAtMs, nowMs)),
+        0,
+      );
       // Use the earlier of the two clocks, so that one that runs ahead deletes nothing.
       const when = {
         nowMs: Math.min(nowMs, wallMs()),
         // An abandoned epoch is never restored.
-        epochEndedAtMs: state === 'given up' ? 0 : endMs,
+        epochEndedAtMs: state === 'given up' ? -Infinity : endMs && Math.max(endMs, lastMs),
       };
       const done = await prune(this.#deps, objects, retentionPolicy, when, isVerified);
       isVerified ||= done.hasVerifiedCopy;
@@ -316,7 +317,7 @@ class MaintenanceRun {
       if (state === 'begun' && objects.fullCopies.some(({ isComplete }) => isComplete))
         endMs = storedAtMs;
     }
-    const obsolete = verifications.filter((it) => unlessFuture(it.storedAtMs, nowMs) < testedMs);
+    const obsolete = findObsoleteVerifications(verifications, nowMs);
     await this.#deps.store.remove(obsolete.map(({ name }) => name));
     if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');
   }

@@ -149,14 +149,15 @@ export class NodeView {
     );
   }
 
-  /**
-   * Returns the clock pairs needed to compute the wall time of entries from `time` on, and discards
-   * earlier pairs.
-   */
-  trimAndGetClockPairsFrom(time: number): readonly ClockPair[] {
+  /** Returns the clock pairs that date the entries of a response, and discards earlier pairs. */
+  takeClockPairs({ committed, entries }: NodeResponse): readonly ClockPair[] {
+    const { time } = decodeEntry(entries[0] as Uint8Array);
+    const last = decodeEntry(entries.at(-1) as Uint8Array);
     const from = this.#clockPairs.findLastIndex(({ clusterMs }) => clusterMs < time);
     if (from > 0) this.#clockPairs.splice(0, from);
-    return [...this.#clockPairs];
+    // The next term starts at the time of the last entry, which its pair must not date.
+    const untilMs = committed.term > last.term ? last.time : Number.POSITIVE_INFINITY;
+    return this.#clockPairs.filter(({ clusterMs }) => clusterMs < untilMs);
   }
 
   #recordClockPairs({ clock, entries }: LogResponse): void {

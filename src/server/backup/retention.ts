@@ -1,7 +1,9 @@
 // Decides which objects of a backup store can be pruned.
 import { assert, limits } from '../../base/index.ts';
+import type { StoredObject } from '../../io/interfaces/index.ts';
 import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
 import { findCoveredIncrements } from './merge.ts';
+import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
 
 /**
  * Retains every state of the last `everyMs`, and the state at the end of each UTC day of the last
@@ -30,6 +32,36 @@ const settledFulls = ({ fullCopies }: EpochObjects, thenMs: number): StoredFullC
   fullCopies.filter(({ isComplete, storedAtMs }) => isComplete && storedAtMs <= thenMs);
 
 /**
+ * A directory has the node's clock, so a gap between uploads may be a jump of both clocks. Returns
+ * the time since the start of a gap, if it ended less than a day ago, and otherwise 0.
+ */
+export function findDoubtfulMs(
+  { fullCopies, increments }: EpochObjects,
+  verifications: readonly StoredObject[],
+  nowMs: number,
+): number {
+  const isOld = (it: { readonly storedAtMs: number }) => it.storedAtMs <= nowMs - dayMs;
+  // The order of the log decides, because an earlier jump may have left later times.
+  const [full, log] = [fullCopies.findLast(isOld), increments.findLast(isOld)];
+  const last = (log?.lastIndex ?? 0) > (full?.index ?? 0) ? log : full;
+  const startMs = Math.max(last?.storedAtMs ?? 0, verifications.findLast(isOld)?.storedAtMs ?? 0);
+  const recent = [...fullCopies, ...increments, ...verifications].filter((it) => !isOld(it));
+  const endMs = Math.min(nowMs, findFirstUploadMs(recent));
+  return endMs - startMs > limits.backupUnverifiedMs ? nowMs - startMs : 0;
+}
+
+/** Returns the records of test restores that `findDoubtfulMs` no longer needs, or that are misdated. */
+export const findObsoleteVerifications = (
+  records: readonly StoredObject[],
+  nowMs: number,
+): StoredObject[] =>
+  records.filter(
+    ({ storedAtMs }, at) =>
+      unlessFuture(storedAtMs, nowMs) === 0 ||
+      (records[at + 1]?.storedAtMs ?? nowMs) <= nowMs - dayMs,
+  );
+
+/**
  * Returns the full copy from which the point-in-time window starts, or `null` if there is none or
  * the epoch ended before that window.
  */
@@ -41,7 +73,13 @@ export function findRetentionBase(
   const thenMs = nowMs - limits.backupGraceMs;
   const fromMs = thenMs - everyMs;
   if (epochEndedAtMs !== null && epochEndedAtMs <= fromMs) return null;
-  return settledFulls(objects, thenMs).findLast(({ wallMs }) => wallMs <= fromMs) ?? null;
+  // A clock that was behind may have dated a copy of recent entries.
+  const recent = objects.increments.find(
+    ({ storedAtMs }) => unlessFuture(storedAtMs, nowMs) > nowMs - everyMs,
+  );
+  const isBase = ({ index, wallMs }: StoredFullCopy) =>
+    wallMs <= fromMs && (recent === undefined || index < recent.lastIndex);
+  return settledFulls(objects, thenMs).findLast(isBase) ?? null;
 }
 
 /**
@@ -58,13 +96,16 @@ export function findPrunable(
   const { nowMs, epochEndedAtMs } = times;
   // Allow a grace period, because a running restore may still be reading recently expired objects.
   const thenMs = nowMs - limits.backupGraceMs;
-  const settled = settledFulls(objects, thenMs);
 
   const kept = new Set(verified === null ? [] : [verified]);
   const untilMs = epochEndedAtMs ?? Number.POSITIVE_INFINITY;
-  for (let at = thenMs - (thenMs % dayMs); at > thenMs - keep.dailyMs; at -= dayMs) {
-    const full = settled.findLast(({ wallMs }) => wallMs <= at);
-    if (full !== undefined && at - dayMs < untilMs) kept.add(full.prefix);
+  const settled = settledFulls(objects, thenMs);
+  for (const [at, { prefix, wallMs }] of settled.entries()) {
+    const dayEndMs = Math.ceil(Math.max(wallMs, thenMs - keep.dailyMs + 1) / dayMs) * dayMs;
+    // Only neighbours are compared, so that a copy with a wrong date displaces no other.
+    const nextMs = settled[at + 1]?.wallMs ?? Number.POSITIVE_INFINITY;
+    const isLastOfDay = nextMs > dayEndMs || nextMs < wallMs;
+    if (isLastOfDay && dayEndMs <= thenMs && dayEndMs - dayMs < untilMs) kept.add(prefix);
   }
 
   /**

@@ -10,11 +10,15 @@ const skewMsMax = 5000;
 export const isAhead = (ms: number, ofMs: number): boolean => ms > ofMs + skewMsMax;
 
 /**
- * Returns 0 for an upload time from a clock that ran far ahead, as a directory's can, so that it
+ * Returns 0 for an upload time from a clock that ran ahead, as a directory's can, so that it
  * postpones no work. The margin covers the uploads since `storeNowMs` was read.
  */
 export const unlessFuture = (storedAtMs: number, storeNowMs: number): number =>
-  storedAtMs > storeNowMs + limits.backupFullMs ? 0 : storedAtMs;
+  storedAtMs > storeNowMs + limits.backupMaintenanceMs ? 0 : storedAtMs;
+
+/** Returns `Infinity` for no objects. */
+export const findFirstUploadMs = (objects: readonly { readonly storedAtMs: number }[]): number =>
+  objects.reduce((ms, { storedAtMs }) => Math.min(ms, storedAtMs), Number.POSITIVE_INFINITY);
 
 /**
  * Dates an object whose predecessor has the time `previousMs`. Times stay in order, in case the

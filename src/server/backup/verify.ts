@@ -15,7 +15,7 @@ import { type RestoreDeps, restore } from './restore.ts';
 import { type EpochObjects, finalIncrements } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
-import { unlessFuture } from './store-clock.ts';
+import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
 import type { VerificationReport } from './types.ts';
 
 /** Returns the latest full copy, and the increments that a restore applies to it. */
@@ -41,11 +41,22 @@ export async function checkSpaceForRestore(
   };
 }
 
-/** Returns 0 if there is no upload with a credible time. */
-export const findLatestUploadMs = (
-  objects: readonly ({ readonly storedAtMs: number } | null)[],
+/**
+ * Returns the time of the latest of `full` and `verifications`, or 0. A full copy with a future time
+ * gets that of the next upload, because the clock may instead be behind now, and misdate a new copy.
+ */
+export function findTestedMs(
+  full: StoredFullCopy | null | undefined,
+  { increments }: EpochObjects,
+  verifications: readonly StoredObject[],
   nowMs: number,
-): number => Math.max(0, ...objects.map((it) => unlessFuture(it?.storedAtMs ?? 0, nowMs)));
+): number {
+  const later = increments.filter(({ lastIndex }) => lastIndex > (full?.index ?? 0));
+  const fullMs = full
+    ? unlessFuture(full.storedAtMs, nowMs) || unlessFuture(findFirstUploadMs(later), nowMs)
+    : 0;
+  return Math.max(fullMs, ...verifications.map((it) => unlessFuture(it.storedAtMs, nowMs)));
+}
 
 /** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
 export function verificationDueMs(
@@ -59,7 +70,7 @@ export function verificationDueMs(
     // Verify periodically even without new data, because stored objects can be damaged while the
     // cluster is idle.
     return latest
-      ? findLatestUploadMs([latest, ...verifications], nowMs) + limits.backupFullMs
+      ? findTestedMs(latest, objects, verifications, nowMs) + limits.backupFullMs
       : null;
   }
   const bytesMax = Math.max(limits.backupFullBytesMin, latest?.sizeBytes ?? 0);
@@ -68,7 +79,8 @@ export function verificationDueMs(
     bytes += log.sizeBytes;
     return bytes > bytesMax;
   });
-  const byAge = unlessFuture((latest ?? first).storedAtMs, nowMs) + limits.backupFullMs;
+  const sinceMs = latest ? findTestedMs(latest, objects, [], nowMs) : first.storedAtMs;
+  const byAge = sinceMs + limits.backupFullMs;
   return Math.min(byAge, beyond?.storedAtMs ?? byAge);
 }
 

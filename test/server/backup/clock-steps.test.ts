@@ -3,44 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
 import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
 import { scale } from '../../support/scale.ts';
-import {
-  createBackupFixture,
-  dayMs,
-  firstFrom,
-  fullCopyNames,
-  hourMs,
-  incrementNames,
-} from './fixture.ts';
-
-/** Writes once a second, and records the correct time shortly after each write. */
-async function createClockFixture(options) {
-  const staged = await createBackupFixture(options);
-  const { clock, fakeCluster, copier } = staged;
-  const trueFromMs = fakeCluster.wallFrom;
-  const { one } = copier();
-  const write = async (count) => {
-    const moments = [];
-    for (let i = 0; i < count; i++) {
-      fakeCluster.set('/a', String(fakeCluster.index));
-      moments.push({
-        wallMs: trueFromMs + clock.now() + 500,
-        revision: fakeCluster.state.revision,
-      });
-      await clock.advance(1000);
-    }
-    return moments;
-  };
-  const stepClock = async (ms) => {
-    fakeCluster.wallFrom += ms;
-    // The copier reads the clock with its next response.
-    await clock.advance(1100);
-  };
-  const at = async ({ wallMs }) => {
-    const { state, clockWarning } = await staged.restored({ kind: 'time', wallMs });
-    return { revision: state.revision, clockWarning };
-  };
-  return { ...staged, one, write, stepClock, at };
-}
+import { createClockFixture } from './clock-fixture.ts';
+import { createBackupFixture, dayMs, firstFrom, fullCopyNames, hourMs } from './fixture.ts';
 
 test.each([3000, 3_600_000])(
   'a restore by time never selects a later state than requested after the clock was set back by %i ms for 8 s',
@@ -198,14 +162,14 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
     [hourMs, 0],
     [hourMs, 20_000],
   ])(
-    'selects the true state for a time that the clock showed %i ms early, after %i ms down',
+    'selects the true states if the clock runs %i ms ahead for 5 minutes, after %i ms down',
     async (aheadMs, downMs) => {
       const { at, clock, restart, stepClock, store, write } = await withOutage(0);
       await clock.advance(2 * hourMs);
       await write(1);
       await (downMs > 0 ? restart(downMs, aheadMs) : stepClock(aheadMs));
       // A restore replays up to the next digest anyway, so the correction must come later.
-      const [, early] = await write(300);
+      const early = (await write(300))[20];
       await stepClock(-aheadMs);
       const last = (await write(2)).at(-1);
       await clock.advance(aheadMs);
@@ -216,6 +180,7 @@ describe.each([true, false])('an outage (the store has its own clock: %s)', (has
         revision: last.revision,
         clockWarning: setBack,
       });
+      expect((await at(early)).revision).toBe(early.revision);
     },
   );
 
@@ -463,96 +428,6 @@ test.each([
     }
   },
 );
-
-describe('maintenance', () => {
-  /** Has two daily full copies, and a write after them. */
-  async function withHistory() {
-    const fixture = await createClockFixture();
-    const { clock, copier, upkeep, write } = fixture;
-    let { one } = fixture;
-    const maintain = async (hours) => {
-      await one.stop();
-      const scheduler = upkeep();
-      await clock.advance(hours * hourMs);
-      scheduler.stop();
-      ({ one } = copier());
-      return scheduler.verificationReport;
-    };
-    const moments = await write(2);
-    for (let day = 0; day < 2; day++) {
-      await maintain(26);
-      moments.push(...(await write(2)));
-    }
-    const expectKept = async () => {
-      for (const moment of moments)
-        expect((await fixture.at(moment)).revision).toBe(moment.revision);
-    };
-    return { ...fixture, maintain, expectKept };
-  }
-
-  test.each([1.02, 23])(
-    'keeps the earlier states if the clocks of the node and the store are ahead for %d hours',
-    async (hours) => {
-      const { expectKept, maintain, stepClock } = await withHistory();
-      await stepClock(21 * dayMs);
-      await maintain(hours);
-      await stepClock(-21 * dayMs);
-      await expectKept();
-    },
-  );
-
-  test('expires the earlier states a day after a long outage', async () => {
-    const { clock, expectKept, maintain } = await withHistory();
-    await clock.advance(21 * dayMs);
-    await maintain(27);
-    await expect(expectKept()).rejects.toThrow('the backup starts later');
-  });
-
-  test.each([
-    ['a full copy', 0, 0],
-    ['a full copy', 0, 2],
-    ['the record of a test', 26, 0],
-    ['the record of a test', 26, 2],
-  ])(
-    'still verifies daily after it stored %s while those clocks were ahead (%i hours idle, %i later writes)',
-    async (_, idleHours, writeCount) => {
-      const { clock, fakeCluster, maintain, stepClock, write } = await withHistory();
-      await maintain(idleHours);
-      await stepClock(21 * dayMs);
-      await maintain(1.02);
-      await stepClock(-21 * dayMs);
-      await write(writeCount);
-      const { atMs, trouble } = await maintain(72);
-      const ageMs = fakeCluster.wallFrom + clock.now() - atMs;
-      expect([ageMs >= 0, ageMs <= 25 * hourMs, trouble]).toEqual([true, true, null]);
-    },
-  );
-
-  test('still merges after an upload while those clocks were ahead', async () => {
-    const { maintain, stepClock, store, write } = await withHistory();
-    await maintain(2);
-    await stepClock(21 * dayMs);
-    await write(1);
-    await stepClock(-21 * dayMs);
-    await write(3);
-    const countMerged = () =>
-      incrementNames(store).filter((name) => name.includes('-final')).length;
-    const before = countMerged();
-    await maintain(2);
-    expect(countMerged()).toBe(before + 1);
-  });
-
-  test('keeps the earlier states if those clocks were behind at the last write', async () => {
-    const { expectKept, maintain, stepClock, write } = await withHistory();
-    await maintain(26);
-    await stepClock(-21 * dayMs);
-    // A single increment is not merged, so it keeps its wrong upload time.
-    await write(1);
-    await stepClock(21 * dayMs);
-    await maintain(72);
-    await expectKept();
-  });
-});
 
 test("a store's clock that is behind changes no restore by time", async () => {
   const { at, stepClock, write } = await createClockFixture({ hasOwnStoreClock: true });

@@ -9,7 +9,6 @@ import {
 } from '../../../base/index.ts';
 import { newestVersion } from '../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import { decodeEntry } from '../../../protocol/index.ts';
 import { unlessArchived } from '../archived.ts';
 import { identifyEntry, noHash } from '../entries.ts';
 import { storeFullCopy, storeSnapshot, toMeta } from '../full-copy.ts';
@@ -167,9 +166,7 @@ export class EpochLog {
     if (response === null) return null;
     const bootstrapEnd = index === 0 ? await this.#storeBootstrapState(response, signal) : null;
     if (bootstrapEnd !== null) return bootstrapEnd;
-    const clocks = node.trimAndGetClockPairsFrom(
-      decodeEntry(response.entries[0] as Uint8Array).time,
-    );
+    const clocks = node.takeClockPairs(response);
     const agreed = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
     const digests = this.#fences.addTo(agreed, response.entries);
     const uploaded = await storeIncrement(this.#deps, end, { ...response, digests }, clocks);

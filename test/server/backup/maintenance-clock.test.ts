@@ -1,0 +1,144 @@
+// @slow
+// The store is a local directory, so its times come from the node's wrong clock.
+import { expect, test } from 'vitest';
+import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
+import { createClockFixture } from './clock-fixture.ts';
+import { dayMs, firstFrom, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
+
+/** Writes every 8 hours for `days`. The retention is 7 days for all states, and 30 for daily ones. */
+async function withHistory(days = 2) {
+  const fixture = await createClockFixture();
+  const { backupStore, clock, copier, fakeCluster, stepClock, upkeep, write } = fixture;
+  const trueFromMs = fakeCluster.wallFrom;
+  let { one } = fixture;
+  const whileStopped = async (work) => {
+    await one.stop();
+    const result = await work();
+    ({ one } = copier());
+    return result;
+  };
+  const maintain = (hours) =>
+    whileStopped(async () => {
+      const scheduler = upkeep();
+      await clock.advance(hours * hourMs);
+      scheduler.stop();
+      return scheduler.verificationReport;
+    });
+  const moments = [];
+  const work = async (hours) => {
+    for (let left = hours; left > 0; left -= 8) {
+      moments.push(...(await write(2)));
+      await maintain(Math.min(left, 8));
+    }
+  };
+  const withClock = async (errorDays, during) => {
+    await stepClock(errorDays * dayMs);
+    await during();
+    await stepClock(-errorDays * dayMs);
+  };
+  const replaceCluster = () =>
+    whileStopped(async () => {
+      const found = await fixture.restored();
+      const claimant = { epochId: 'E', isForced: true, wallMs: fakeCluster.wallFrom + clock.now() };
+      const cluster = await findCluster(backupStore, 'prod');
+      const begun = fixture.beginEpoch(cluster, claimant, found, firstFrom(found.state));
+      await clock.quiet();
+      fakeCluster.continueFrom(await begun);
+    });
+  /** Returns the revisions of the last `withinMs` that cannot be restored. */
+  const findLost = async (withinMs = 7 * dayMs) => {
+    const lost = [];
+    for (const { revision, wallMs } of moments) {
+      if (wallMs < trueFromMs + clock.now() - withinMs) continue;
+      const target = { kind: 'revision', revision };
+      const read = restoreCluster({ ...backupStore, clock }, 'prod', target).catch(() => null);
+      await clock.quiet();
+      if ((await read)?.restored.state.revision !== revision) lost.push(revision);
+    }
+    return lost;
+  };
+  await work(days * 24);
+  return { ...fixture, findLost, maintain, replaceCluster, whileStopped, withClock, work };
+}
+
+const faults = {
+  'a clock 2 days ahead for an hour': ({ withClock, work }) => withClock(2, () => work(1.02)),
+  'a clock 21 days ahead for an hour': ({ withClock, work }) => withClock(21, () => work(1.02)),
+  'a clock 21 days ahead for 23 hours': ({ withClock, work }) => withClock(21, () => work(23)),
+  'a clock 21 days behind for an hour': ({ withClock, work }) => withClock(-21, () => work(1.02)),
+  'a clock 21 days behind for 2 days': ({ withClock, work }) => withClock(-21, () => work(48)),
+  'a clock behind at the last write': async ({ maintain, withClock, write }) => {
+    await maintain(26);
+    // A single increment is not merged, so it keeps its wrong upload time.
+    await withClock(-21, () => write(1));
+    await maintain(72);
+  },
+  'two jumps ahead': async ({ withClock, work }) => {
+    await withClock(21, () => work(2));
+    await work(3);
+    await withClock(22, () => work(2));
+  },
+  'a restore while the clock is ahead': ({ replaceCluster, withClock, work }) =>
+    withClock(21, () => replaceCluster().then(() => work(3))),
+  'a restore while the clock is behind': async ({ replaceCluster, withClock, work }) => {
+    await withClock(-21, replaceCluster);
+    await work(48);
+  },
+};
+
+test.each(Object.keys(faults))('%s expires no state of the last week', async (fault) => {
+  const history = await withHistory(9);
+  await faults[fault](history);
+  expect(await history.findLost()).toEqual([]);
+  await history.work(32);
+  expect(await history.findLost()).toEqual([]);
+  expect(await history.findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
+});
+
+test('full copies that a clock dated too early displace no daily copy', async () => {
+  const { store, withClock, work } = await withHistory(9);
+  const before = fullCopyNames(store);
+  await withClock(-21, () => work(48));
+  await work(9 * 24);
+  expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
+});
+
+test('states expire a day after a long outage', async () => {
+  const { clock, findLost, maintain, whileStopped } = await withHistory();
+  await whileStopped(() => clock.advance(21 * dayMs));
+  await maintain(23);
+  expect(await findLost(Number.POSITIVE_INFINITY)).toEqual([]);
+  await maintain(4);
+  expect(await findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
+});
+
+test.each([
+  ['a full copy', 0, 0],
+  ['a full copy', 0, 2],
+  ['the record of a test', 26, 0],
+  ['the record of a test', 26, 2],
+])(
+  'test restores stay daily after a clock that was ahead dated %s (%i hours idle, %i later writes)',
+  async (_, idleHours, writeCount) => {
+    const { clock, fakeCluster, maintain, withClock, write } = await withHistory();
+    await write(1);
+    await maintain(idleHours);
+    await withClock(21, () => maintain(1.02));
+    await write(writeCount);
+    for (const hours of [1.02, 12, 12, 48]) {
+      const { atMs, trouble } = await maintain(hours);
+      const ageMs = fakeCluster.wallFrom + clock.now() - atMs;
+      expect([ageMs >= 0, ageMs <= 26 * hourMs, trouble]).toEqual([true, true, null]);
+    }
+  },
+);
+
+test('an upload while the clock was ahead postpones no merge', async () => {
+  const { maintain, store, withClock, write } = await withHistory();
+  await withClock(21, () => write(1));
+  await write(3);
+  const countMerged = () => incrementNames(store).filter((name) => name.includes('-final')).length;
+  const before = countMerged();
+  await maintain(3);
+  expect(countMerged()).toBe(before + 1);
+});
