@@ -133,6 +133,23 @@ test.each([
   },
 );
 
+test('a record with a future time is deleted, so that it never counts as a test restore', async () => {
+  const { maintain, store, withClock } = await withHistory();
+  const listRecords = () => [...store.objects.keys()].filter((name) => name.includes('/verified/'));
+  await maintain(26);
+  await withClock(21, () => maintain(1.02));
+  const future = listRecords().sort().at(-1);
+  await maintain(1.02);
+  expect([typeof future, listRecords().includes(future)]).toEqual(['string', false]);
+});
+
+test('a write while the clock is behind causes no full copy with that date', async () => {
+  const { store, withClock, work } = await withHistory();
+  const before = fullCopyNames(store);
+  await withClock(-21, () => work(2));
+  expect(fullCopyNames(store)).toEqual(before);
+});
+
 test('an upload while the clock was ahead postpones no merge', async () => {
   const { maintain, store, withClock, write } = await withHistory();
   await withClock(21, () => write(1));
