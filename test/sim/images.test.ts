@@ -18,8 +18,11 @@ test('a leader reports the truth after a rollback of the store has erased its ob
   expect(run.outcome().violation).toBe(null);
 });
 
-test('the last write before a power cut keeps its time if an increment ends with it', async () => {
-  const run = new ImageRun(76242162);
+test.each([
+  ['the last write before a power cut keeps its time if an increment ends with it', 76242162],
+  ['a follower that was cut off when a copy started reports the conflict too', 895661138],
+])('%s', async (_, seed) => {
+  const run = new ImageRun(seed);
   await drive(run);
   expect(run.outcome().violation).toBe(null);
 });

@@ -387,7 +387,7 @@ export class Copier {
   /** Ends a round in which the node has nothing to add to the store. @returns the delay until the next. */
   #giveWay({ history }: EpochLog, { leads }: NodeResponse): number {
     this.#endFlush();
-    this.#apply({ kind: leads || history.hasDiverged ? 'endDoubted' : 'yielded' });
+    this.#apply({ kind: leads || history.isDisputed ? 'endDoubted' : 'yielded' });
     return limits.backupCheckMs;
   }
 

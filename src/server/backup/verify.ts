@@ -1,6 +1,5 @@
 // Verification by test restore. The result is stored as a full copy, which verifies all increments
 // since the previous one.
-
 import { ClusterError, formatByteSize, type Lineage, limits, noBytes } from '../../base/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';

@@ -56,8 +56,9 @@ export class StoredHistory {
     return isNew;
   }
 
-  get hasDiverged(): boolean {
-    return this.#fork !== null;
+  /** True if the stored log is another cluster's, or has not been compared since a `fork` note. */
+  get isDisputed(): boolean {
+    return this.#fork !== null || (this.#knownNote === 'fork' && !this.#isOwn);
   }
 
   markAsDiverged(fork: ForkError): void {
