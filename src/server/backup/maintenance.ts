@@ -229,7 +229,8 @@ class MaintenanceRun {
   ): Promise<VerificationReport> {
     const { fullCopies, increments } = epochObjects;
     const verified = await findVerifiedFullCopy(this.#deps, fullCopies);
-    const atMs = findTestedMs(verified, epochObjects, verifications, nowMs) || null;
+    const proofTimes = [verified, ...verifications].map((it) => it?.storedAtMs ?? 0);
+    const atMs = Math.max(...proofTimes.map((ms) => unlessFuture(ms, nowMs))) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
     const tookMs = isOwn ? known.tookMs : null;
     const isDeletionDenied = this.#isDeletionDenied;
@@ -242,7 +243,9 @@ class MaintenanceRun {
     const { failedMs, trouble } = known;
     if (failedMs !== null && unlessFuture(failedMs, nowMs) >= (atMs ?? 0))
       return { ...summary, failedMs, trouble };
-    const sinceMs = atMs ?? (increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs;
+    const sinceMs =
+      findTestedMs(verified, epochObjects, verifications, nowMs) ||
+      ((increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs);
     const isLate = nowMs - sinceMs >= limits.backupUnverifiedMs;
     const problem = isLate
       ? `no test restore has succeeded since ${formatWallTime(sinceMs)}`
@@ -280,7 +283,7 @@ class MaintenanceRun {
     verifications,
   }: StoreInventory): Promise<void> {
     const { logger, wallMs } = this.#deps;
-    const extraMs = findDoubtfulMs(epochObjects, verifications, nowMs);
+    const extraMs = findDoubtfulMs(epochObjects, [...epochs, ...verifications], nowMs);
     const { dailyMs, everyMs } = this.#deps.retentionPolicy;
     const retentionPolicy = { everyMs: everyMs + extraMs, dailyMs: dailyMs + extraMs };
     let endMs: number | null = null;

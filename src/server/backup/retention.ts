@@ -27,9 +27,20 @@ export type RetentionTimes = {
 
 const dayMs = 86_400_000;
 
-/** Returns the complete full copies that are old enough to replace others. */
-const settledFulls = ({ fullCopies }: EpochObjects, thenMs: number): StoredFullCopy[] =>
-  fullCopies.filter(({ isComplete, storedAtMs }) => isComplete && storedAtMs <= thenMs);
+/**
+ * Returns the complete full copies that are old enough to replace others. A copy is made within about
+ * a day of its last write, so its upload corrects a date that is much earlier, or in the future.
+ */
+const settledFulls = ({ fullCopies }: EpochObjects, nowMs: number): StoredFullCopy[] =>
+  fullCopies
+    .filter((full) => full.isComplete && full.storedAtMs <= nowMs - limits.backupGraceMs)
+    .map((full) => ({
+      ...full,
+      wallMs: Math.max(
+        unlessFuture(full.wallMs, nowMs) || full.storedAtMs,
+        full.storedAtMs - dayMs,
+      ),
+    }));
 
 /**
  * A directory has the node's clock, so a gap between uploads may be a jump of both clocks. Returns
@@ -37,15 +48,15 @@ const settledFulls = ({ fullCopies }: EpochObjects, thenMs: number): StoredFullC
  */
 export function findDoubtfulMs(
   { fullCopies, increments }: EpochObjects,
-  verifications: readonly StoredObject[],
+  records: readonly { readonly storedAtMs: number }[],
   nowMs: number,
 ): number {
   const isOld = (it: { readonly storedAtMs: number }) => it.storedAtMs <= nowMs - dayMs;
   // The order of the log decides, because an earlier jump may have left later times.
   const [full, log] = [fullCopies.findLast(isOld), increments.findLast(isOld)];
   const last = (log?.lastIndex ?? 0) > (full?.index ?? 0) ? log : full;
-  const startMs = Math.max(last?.storedAtMs ?? 0, verifications.findLast(isOld)?.storedAtMs ?? 0);
-  const recent = [...fullCopies, ...increments, ...verifications].filter((it) => !isOld(it));
+  const startMs = Math.max(last?.storedAtMs ?? 0, records.findLast(isOld)?.storedAtMs ?? 0);
+  const recent = [...fullCopies, ...increments, ...records].filter((it) => !isOld(it));
   const endMs = Math.min(nowMs, findFirstUploadMs(recent));
   return endMs - startMs > limits.backupUnverifiedMs ? nowMs - startMs : 0;
 }
@@ -79,7 +90,7 @@ export function findRetentionBase(
   );
   const isBase = ({ index, wallMs }: StoredFullCopy) =>
     wallMs <= fromMs && (recent === undefined || index < recent.lastIndex);
-  return settledFulls(objects, thenMs).findLast(isBase) ?? null;
+  return settledFulls(objects, nowMs).findLast(isBase) ?? null;
 }
 
 /**
@@ -99,7 +110,7 @@ export function findPrunable(
 
   const kept = new Set(verified === null ? [] : [verified]);
   const untilMs = epochEndedAtMs ?? Number.POSITIVE_INFINITY;
-  const settled = settledFulls(objects, thenMs);
+  const settled = settledFulls(objects, nowMs);
   for (const [at, { prefix, wallMs }] of settled.entries()) {
     const dayEndMs = Math.ceil(Math.max(wallMs, thenMs - keep.dailyMs + 1) / dayMs) * dayMs;
     // Only neighbours are compared, so that a copy with a wrong date displaces no other.
@@ -121,7 +132,9 @@ export function findPrunable(
       storedAtMs <= thenMs && !(isComplete && (index >= through || kept.has(prefix))),
   );
   assert(
-    oldFulls.every((old) => old !== base && !(old.isComplete && old.prefix === verified)),
+    oldFulls.every(
+      (old) => old.prefix !== base?.prefix && !(old.isComplete && old.prefix === verified),
+    ),
     'B1: retention must keep the verified full copy and the one that the retained log starts from',
   );
   const merged = new Set(

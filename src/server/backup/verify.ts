@@ -14,7 +14,7 @@ import { type RestoreDeps, restore } from './restore.ts';
 import { type EpochObjects, finalIncrements } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
-import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
+import { findFirstUploadMs, isAhead, unlessFuture } from './store-clock.ts';
 import type { VerificationReport } from './types.ts';
 
 /** Returns the latest full copy, and the increments that a restore applies to it. */
@@ -126,13 +126,20 @@ export async function verifyBackup(
   const nowMs = await store.nowMs();
   // A copy with the time of a clock that was behind would expire all objects before it.
   let latestMs = 0;
-  const dateEntry: DateEntry = ({ wallMs }) => {
+  const offsets = new Set<number>();
+  const dateEntry: DateEntry = ({ clusterMs, wallMs }) => {
     if (wallMs <= nowMs) latestMs = Math.max(latestMs, wallMs);
+    offsets.add(wallMs - clusterMs);
     return wallMs;
   };
   const restored = await restore({ ...deps, dateEntry }, lineage, { kind: 'newest' });
   const { state, values, lastEntry, damageWarnings } = restored;
-  const wallMs = Math.max(restored.wallMs, latestMs);
+  // After a large step back, the earlier clock dates the state, unless that was ahead of the store's.
+  const limitMs = isAhead(restored.wallMs, nowMs) ? Number.POSITIVE_INFINITY : nowMs;
+  const wallMs = [...offsets]
+    .map((offsetMs) => Math.round(state.clusterTime + offsetMs))
+    .filter((ms) => ms > restored.wallMs + limits.backupUnverifiedMs && ms <= limitMs)
+    .reduce((a, b) => Math.max(a, b), Math.max(restored.wallMs, latestMs));
   try {
     if (
       damageWarnings.length === 0 &&

@@ -1,13 +1,13 @@
 // @slow
-// The store is a local directory, so its times come from the node's wrong clock.
+// By default the store is a local directory, so its times come from the node's wrong clock.
 import { expect, test } from 'vitest';
 import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
 import { createClockFixture } from './clock-fixture.ts';
 import { dayMs, firstFrom, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
 /** Writes every 8 hours for `days`. The retention is 7 days for all states, and 30 for daily ones. */
-async function withHistory(days = 2) {
-  const fixture = await createClockFixture();
+async function withHistory(days = 2, options = {}) {
+  const fixture = await createClockFixture(options);
   const { backupStore, clock, copier, fakeCluster, stepClock, upkeep, write } = fixture;
   const trueFromMs = fakeCluster.wallFrom;
   let { one } = fixture;
@@ -125,13 +125,49 @@ test.each([
     await maintain(idleHours);
     await withClock(21, () => maintain(1.02));
     await write(writeCount);
-    for (const hours of [1.02, 12, 12, 48]) {
+    for (const hours of [1.02, 12]) expect((await maintain(hours)).trouble).toBe(null);
+    for (const hours of [14, 48]) {
       const { atMs, trouble } = await maintain(hours);
       const ageMs = fakeCluster.wallFrom + clock.now() - atMs;
       expect([ageMs >= 0, ageMs <= 26 * hourMs, trouble]).toEqual([true, true, null]);
     }
   },
 );
+
+test('the report dates no test restore by a write', async () => {
+  const { maintain, withClock, write } = await withHistory();
+  await write(1);
+  await withClock(21, () => maintain(1.02));
+  await write(1);
+  expect((await maintain(1.02)).atMs).toBe(null);
+});
+
+test.each([true, false])(
+  'a write while the clock is behind keeps the state of the idle days before it (the store has its own clock: %s)',
+  async (hasOwnStoreClock) => {
+    const { at, maintain, withClock, write } = await withHistory(0, { hasOwnStoreClock });
+    const [last] = await write(1);
+    await maintain(10 * 24);
+    await withClock(-21, () => write(3));
+    await maintain(9 * 24);
+    expect((await at({ wallMs: last.wallMs + 5 * dayMs })).revision).toBe(last.revision);
+  },
+);
+
+test('a daily copy that the node dated ahead is kept, and so are its neighbours', async () => {
+  const { store, withClock, work } = await withHistory(3, { hasOwnStoreClock: true });
+  await withClock(21, () => work(24));
+  const before = fullCopyNames(store);
+  await work(10 * 24);
+  expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
+});
+
+test('restores that are less than a day apart do not stop the expiry', async () => {
+  const { findLost, replaceCluster, work } = await withHistory(9);
+  const before = await findLost(Number.POSITIVE_INFINITY);
+  for (let i = 0; i < 5; i++) await replaceCluster().then(() => work(20));
+  expect((await findLost(Number.POSITIVE_INFINITY)).length).toBeGreaterThan(before.length);
+});
 
 test('a record with a future time is deleted, so that it never counts as a test restore', async () => {
   const { maintain, store, withClock } = await withHistory();
