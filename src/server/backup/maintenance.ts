@@ -243,9 +243,9 @@ class MaintenanceRun {
     const { failedMs, trouble } = known;
     if (failedMs !== null && unlessFuture(failedMs, nowMs) >= (atMs ?? 0))
       return { ...summary, failedMs, trouble };
-    const sinceMs =
-      findTestedMs(verified, epochObjects, verifications, nowMs) ||
-      ((increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs);
+    const testedMs = findTestedMs(verified, epochObjects, verifications, nowMs);
+    const firstMs = (increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs;
+    const sinceMs = verified && testedMs ? testedMs : Math.max(testedMs, firstMs);
     const isLate = nowMs - sinceMs >= limits.backupUnverifiedMs;
     const problem = isLate
       ? `no test restore has succeeded since ${formatWallTime(sinceMs)}`

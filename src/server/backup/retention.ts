@@ -3,7 +3,7 @@ import { assert, limits } from '../../base/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
 import { findCoveredIncrements } from './merge.ts';
-import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
+import { findFirstUploadMs, isFuture, unlessFuture } from './store-clock.ts';
 
 /**
  * Retains every state of the last `everyMs`, and the state at the end of each UTC day of the last
@@ -37,7 +37,7 @@ const settledFulls = ({ fullCopies }: EpochObjects, nowMs: number): StoredFullCo
     .map((full) => ({
       ...full,
       wallMs: Math.max(
-        unlessFuture(full.wallMs, nowMs) || full.storedAtMs,
+        isFuture(full.wallMs, nowMs) ? full.storedAtMs : full.wallMs,
         full.storedAtMs - dayMs,
       ),
     }));
@@ -68,8 +68,7 @@ export const findObsoleteVerifications = (
 ): StoredObject[] =>
   records.filter(
     ({ storedAtMs }, at) =>
-      unlessFuture(storedAtMs, nowMs) === 0 ||
-      (records[at + 1]?.storedAtMs ?? nowMs) <= nowMs - dayMs,
+      isFuture(storedAtMs, nowMs) || (records[at + 1]?.storedAtMs ?? nowMs) <= nowMs - dayMs,
   );
 
 /**
@@ -115,8 +114,8 @@ export function findPrunable(
     const dayEndMs = Math.ceil(Math.max(wallMs, thenMs - keep.dailyMs + 1) / dayMs) * dayMs;
     // Only neighbours are compared, so that a copy with a wrong date displaces no other.
     const nextMs = settled[at + 1]?.wallMs ?? Number.POSITIVE_INFINITY;
-    const isLastOfDay = nextMs > dayEndMs || nextMs < wallMs;
-    if (isLastOfDay && dayEndMs <= thenMs && dayEndMs - dayMs < untilMs) kept.add(prefix);
+    const isLastOfDay = nextMs > dayEndMs && dayEndMs <= thenMs;
+    if ((isLastOfDay || nextMs < wallMs) && dayEndMs - dayMs < untilMs) kept.add(prefix);
   }
 
   /**

@@ -3,18 +3,20 @@
 import { limits } from '../../base/index.ts';
 import type { ObjectStore } from '../../io/interfaces/index.ts';
 import type { StoredFullCopy } from './catalogue.ts';
+import type { DateEntry } from './clock-steps.ts';
 
 /** Smaller differences are ordinary between machines, and in a bucket's times of whole seconds. */
 const skewMsMax = 5000;
 
 export const isAhead = (ms: number, ofMs: number): boolean => ms > ofMs + skewMsMax;
 
-/**
- * Returns 0 for an upload time from a clock that ran ahead, as a directory's can, so that it
- * postpones no work. The margin covers the uploads since `storeNowMs` was read.
- */
+/** The margin covers the uploads since `storeNowMs` was read. */
+export const isFuture = (ms: number, storeNowMs: number): boolean =>
+  ms > storeNowMs + limits.backupMaintenanceMs;
+
+/** Returns 0 for a time from a clock that ran ahead, as a directory's can, so that it postpones no work. */
 export const unlessFuture = (storedAtMs: number, storeNowMs: number): number =>
-  storedAtMs > storeNowMs + limits.backupMaintenanceMs ? 0 : storedAtMs;
+  isFuture(storedAtMs, storeNowMs) ? 0 : storedAtMs;
 
 /** Returns `Infinity` for no objects. */
 export const findFirstUploadMs = (objects: readonly { readonly storedAtMs: number }[]): number =>
@@ -50,3 +52,32 @@ export const redateFullCopies = (
     const isWrong = isAhead(full.wallMs, Math.max(full.storedAtMs, latestMs));
     return isWrong && Number.isFinite(storeNowMs) ? { ...full, wallMs: full.storedAtMs } : full;
   });
+
+/** Dates the end of a replay. A copy with the time of a clock that was behind would expire earlier objects. */
+export class StateClock {
+  readonly #storeNowMs: number;
+  readonly #offsets = new Set<number>();
+  #last = { clusterMs: 0, wallMs: 0 };
+  #latestMs = 0;
+
+  constructor(storeNowMs: number) {
+    this.#storeNowMs = storeNowMs;
+  }
+
+  readonly record: DateEntry = (reading) => {
+    const { clusterMs, wallMs } = reading;
+    this.#last = reading;
+    this.#offsets.add(wallMs - clusterMs);
+    if (wallMs <= this.#storeNowMs) this.#latestMs = Math.max(this.#latestMs, wallMs);
+    return wallMs;
+  };
+
+  /** After a large step back, the earlier clock gives the time, unless that was ahead of the store's. */
+  dateLastEntry(): number {
+    const { clusterMs, wallMs } = this.#last;
+    return [...this.#offsets]
+      .map((offsetMs) => Math.round(clusterMs + offsetMs))
+      .filter((ms) => ms > wallMs + limits.backupUnverifiedMs && ms <= this.#storeNowMs)
+      .reduce((a, b) => Math.max(a, b), this.#latestMs);
+  }
+}

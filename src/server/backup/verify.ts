@@ -4,7 +4,6 @@ import { ClusterError, formatByteSize, type Lineage, limits, noBytes } from '../
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
-import type { DateEntry } from './clock-steps.ts';
 import { hashEntry, noHash } from './entries.ts';
 import { readFullCopy, storeFullCopy, toMeta } from './full-copy.ts';
 import { findUnmerged } from './merge.ts';
@@ -14,7 +13,7 @@ import { type RestoreDeps, restore } from './restore.ts';
 import { type EpochObjects, finalIncrements } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
-import { findFirstUploadMs, isAhead, unlessFuture } from './store-clock.ts';
+import { findFirstUploadMs, isFuture, StateClock, unlessFuture } from './store-clock.ts';
 import type { VerificationReport } from './types.ts';
 
 /** Returns the latest full copy, and the increments that a restore applies to it. */
@@ -78,7 +77,8 @@ export function verificationDueMs(
     bytes += log.sizeBytes;
     return bytes > bytesMax;
   });
-  const sinceMs = latest ? findTestedMs(latest, objects, [], nowMs) : first.storedAtMs;
+  const records = isFuture(latest?.storedAtMs ?? 0, nowMs) ? verifications : [];
+  const sinceMs = latest ? findTestedMs(latest, objects, records, nowMs) : first.storedAtMs;
   const byAge = sinceMs + limits.backupFullMs;
   return Math.min(byAge, beyond?.storedAtMs ?? byAge);
 }
@@ -124,27 +124,15 @@ export async function verifyBackup(
 ): Promise<{ readonly index: number; readonly damageWarnings: readonly string[] }> {
   const { store, key } = deps;
   const nowMs = await store.nowMs();
-  // A copy with the time of a clock that was behind would expire all objects before it.
-  let latestMs = 0;
-  const offsets = new Set<number>();
-  const dateEntry: DateEntry = ({ clusterMs, wallMs }) => {
-    if (wallMs <= nowMs) latestMs = Math.max(latestMs, wallMs);
-    offsets.add(wallMs - clusterMs);
-    return wallMs;
-  };
-  const restored = await restore({ ...deps, dateEntry }, lineage, { kind: 'newest' });
+  const clock = new StateClock(nowMs);
+  const restored = await restore({ ...deps, dateEntry: clock.record }, lineage, { kind: 'newest' });
   const { state, values, lastEntry, damageWarnings } = restored;
-  // After a large step back, the earlier clock dates the state, unless that was ahead of the store's.
-  const limitMs = isAhead(restored.wallMs, nowMs) ? Number.POSITIVE_INFINITY : nowMs;
-  const wallMs = [...offsets]
-    .map((offsetMs) => Math.round(state.clusterTime + offsetMs))
-    .filter((ms) => ms > restored.wallMs + limits.backupUnverifiedMs && ms <= limitMs)
-    .reduce((a, b) => Math.max(a, b), Math.max(restored.wallMs, latestMs));
+  const wallMs = Math.max(restored.wallMs, clock.dateLastEntry());
   try {
-    if (
-      damageWarnings.length === 0 &&
-      (await listFullCopies(store, lineage)).at(-1)?.index === lastEntry.index
-    ) {
+    const latest = (await listFullCopies(store, lineage)).at(-1);
+    // If everything is in the future, the clock may be behind now, and would misdate a new copy.
+    const mayBeBehind = [latest?.storedAtMs ?? 0, wallMs].every((ms) => isFuture(ms, nowMs));
+    if (damageWarnings.length === 0 && (latest?.index === lastEntry.index || mayBeBehind)) {
       const name = verifiedName(lineage, Math.floor(nowMs));
       await store.create(name, seal(name, noBytes, key));
     } else {

@@ -154,11 +154,11 @@ test.each([true, false])(
   },
 );
 
-test('a daily copy that the node dated ahead is kept, and so are its neighbours', async () => {
+test.each([21, -21])('a node whose clock is %i days ahead loses no daily copy', async (days) => {
   const { store, withClock, work } = await withHistory(3, { hasOwnStoreClock: true });
-  await withClock(21, () => work(24));
+  await withClock(days, () => work(24));
   const before = fullCopyNames(store);
-  await work(10 * 24);
+  await work(24 * 24);
   expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
 });
 
@@ -179,11 +179,14 @@ test('a record with a future time is deleted, so that it never counts as a test 
   expect([typeof future, listRecords().includes(future)]).toEqual(['string', false]);
 });
 
-test('a write while the clock is behind causes no full copy with that date', async () => {
-  const { store, withClock, work } = await withHistory();
-  const before = fullCopyNames(store);
-  await withClock(-21, () => work(2));
-  expect(fullCopyNames(store)).toEqual(before);
+test.each(['work', 'maintain'])('a clock that is behind dates no full copy (%s)', async (what) => {
+  const history = await withHistory();
+  await history.write(1);
+  const before = fullCopyNames(history.store);
+  await history.withClock(-21, () => history[what](4));
+  expect(fullCopyNames(history.store)).toEqual(before);
+  const records = [...history.store.objects.keys()].filter((name) => name.includes('/verified/'));
+  expect(records.length).toBeLessThanOrEqual(1);
 });
 
 test('an upload while the clock was ahead postpones no merge', async () => {
