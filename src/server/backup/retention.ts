@@ -27,20 +27,15 @@ export type RetentionTimes = {
 
 const dayMs = 86_400_000;
 
-/**
- * Returns the complete full copies that are old enough to replace others. A copy is made within about
- * a day of its last write, so its upload corrects a date that is much earlier, or in the future.
- */
-const settledFulls = ({ fullCopies }: EpochObjects, nowMs: number): StoredFullCopy[] =>
-  fullCopies
-    .filter((full) => full.isComplete && full.storedAtMs <= nowMs - limits.backupGraceMs)
-    .map((full) => ({
-      ...full,
-      wallMs: Math.max(
-        isFuture(full.wallMs, nowMs) ? full.storedAtMs : full.wallMs,
-        full.storedAtMs - dayMs,
-      ),
-    }));
+/** Returns the complete full copies that are old enough to replace others. */
+const settledFulls = ({ fullCopies }: EpochObjects, thenMs: number): StoredFullCopy[] =>
+  fullCopies.filter(({ isComplete, storedAtMs }) => isComplete && storedAtMs <= thenMs);
+
+/** A copy is made within about a day of its last write, so an earlier date may be from a wrong clock. */
+const dateByUpload = (full: StoredFullCopy): StoredFullCopy => ({
+  ...full,
+  wallMs: Math.max(full.wallMs, full.storedAtMs - dayMs),
+});
 
 /**
  * A directory has the node's clock, so a gap between uploads may be a jump of both clocks. Returns
@@ -87,9 +82,9 @@ export function findRetentionBase(
   const recent = objects.increments.find(
     ({ storedAtMs }) => unlessFuture(storedAtMs, nowMs) > nowMs - everyMs,
   );
-  const isBase = ({ index, wallMs }: StoredFullCopy) =>
-    wallMs <= fromMs && (recent === undefined || index < recent.lastIndex);
-  return settledFulls(objects, nowMs).findLast(isBase) ?? null;
+  const isBase = (full: StoredFullCopy) =>
+    dateByUpload(full).wallMs <= fromMs && (recent === undefined || full.index < recent.lastIndex);
+  return settledFulls(objects, thenMs).findLast(isBase) ?? null;
 }
 
 /**
@@ -109,13 +104,16 @@ export function findPrunable(
 
   const kept = new Set(verified === null ? [] : [verified]);
   const untilMs = epochEndedAtMs ?? Number.POSITIVE_INFINITY;
-  const settled = settledFulls(objects, nowMs);
-  for (const [at, { prefix, wallMs }] of settled.entries()) {
-    const dayEndMs = Math.ceil(Math.max(wallMs, thenMs - keep.dailyMs + 1) / dayMs) * dayMs;
-    // Only neighbours are compared, so that a copy with a wrong date displaces no other.
-    const nextMs = settled[at + 1]?.wallMs ?? Number.POSITIVE_INFINITY;
-    const isLastOfDay = nextMs > dayEndMs && dayEndMs <= thenMs;
-    if ((isLastOfDay || nextMs < wallMs) && dayEndMs - dayMs < untilMs) kept.add(prefix);
+  const settled = settledFulls(objects, thenMs);
+  // Either time may be wrong: copying a store resets those of its uploads.
+  for (const fulls of [settled, settled.map(dateByUpload)]) {
+    for (const [at, { prefix, wallMs }] of fulls.entries()) {
+      const dayEndMs = Math.ceil(Math.max(wallMs, thenMs - keep.dailyMs + 1) / dayMs) * dayMs;
+      // Only neighbours are compared, so that a copy with a wrong date displaces no other.
+      const nextMs = fulls[at + 1]?.wallMs ?? Number.POSITIVE_INFINITY;
+      const isLastOfDay = nextMs > dayEndMs && dayEndMs <= thenMs;
+      if ((isLastOfDay || nextMs < wallMs) && dayEndMs - dayMs < untilMs) kept.add(prefix);
+    }
   }
 
   /**
@@ -131,9 +129,7 @@ export function findPrunable(
       storedAtMs <= thenMs && !(isComplete && (index >= through || kept.has(prefix))),
   );
   assert(
-    oldFulls.every(
-      (old) => old.prefix !== base?.prefix && !(old.isComplete && old.prefix === verified),
-    ),
+    oldFulls.every((old) => old !== base && !(old.isComplete && old.prefix === verified)),
     'B1: retention must keep the verified full copy and the one that the retained log starts from',
   );
   const merged = new Set(

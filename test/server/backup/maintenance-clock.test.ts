@@ -103,6 +103,14 @@ test('full copies that a clock dated too early displace no daily copy', async ()
   expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
 });
 
+test('a store that was copied without its upload times keeps its daily copies', async () => {
+  const { clock, fakeCluster, store, work } = await withHistory(9);
+  const before = fullCopyNames(store);
+  for (const object of store.objects.values()) object.storedMs = fakeCluster.wallFrom + clock.now();
+  await work(10 * 24);
+  expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
+});
+
 test('states expire a day after a long outage', async () => {
   const { clock, findLost, maintain, whileStopped } = await withHistory();
   await whileStopped(() => clock.advance(21 * dayMs));
