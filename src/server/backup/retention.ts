@@ -39,7 +39,7 @@ const dateByUpload = (full: StoredFullCopy): StoredFullCopy => ({
 
 /**
  * A directory has the node's clock, so a gap between uploads may be a jump of both clocks. Returns
- * the time since the start of a gap, if it ended less than a day ago, and otherwise 0.
+ * how much of the elapsed time must not count, because of a gap that ended less than a day ago.
  */
 export function findDoubtfulMs(
   { fullCopies, increments }: EpochObjects,
@@ -52,8 +52,9 @@ export function findDoubtfulMs(
   const last = (log?.lastIndex ?? 0) > (full?.index ?? 0) ? log : full;
   const startMs = Math.max(last?.storedAtMs ?? 0, records.findLast(isOld)?.storedAtMs ?? 0);
   const recent = [...fullCopies, ...increments, ...records].filter((it) => !isOld(it));
-  const endMs = Math.min(nowMs, findFirstUploadMs(recent));
-  return endMs - startMs > limits.backupUnverifiedMs ? nowMs - startMs : 0;
+  const gapMs = Math.min(nowMs, findFirstUploadMs(recent)) - startMs;
+  if (gapMs > limits.backupUnverifiedMs) return nowMs - startMs;
+  return Math.max(0, gapMs - limits.backupGraceMs);
 }
 
 /** Returns the records of test restores that `findDoubtfulMs` no longer needs, or that are misdated. */

@@ -111,6 +111,17 @@ test('a store that was copied without its upload times keeps its daily copies', 
   expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
 });
 
+test.each([4, 12, 20])(
+  'a clock 35 hours ahead at %i:00 expires no state of the last week',
+  async (hour) => {
+    const { findLost, maintain, withClock, work, write } = await withHistory(9);
+    await work(hour);
+    await write(1);
+    await withClock(35 / 24, () => maintain(1.02));
+    expect(await findLost()).toEqual([]);
+  },
+);
+
 test('states expire a day after a long outage', async () => {
   const { clock, findLost, maintain, whileStopped } = await withHistory();
   await whileStopped(() => clock.advance(21 * dayMs));
