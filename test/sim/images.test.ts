@@ -19,10 +19,25 @@ test('a leader reports the truth after a rollback of the store has erased its ob
 });
 
 test.each([
-  ['the last write before a power cut keeps its time if an increment ends with it', 76242162],
-  ['a follower that was cut off when a copy started reports the conflict too', 895661138],
-])('%s', async (_, seed) => {
-  const run = new ImageRun(seed);
+  [
+    'the last write before a power cut keeps its time if an increment ends with it',
+    76242162,
+    /A1 power cut.*A1 start/s,
+  ],
+  [
+    'a follower that was cut off when a copy started reports the conflict too',
+    895661138,
+    /partition at A1: a:1>c:1.*machines start from the images/s,
+  ],
+  [
+    'a restore names the true state if the clock jumped during a pause',
+    1960743359,
+    /A1 pause.*clocks of A1.*A1 resume/s,
+  ],
+])('%s', async (_, seed, faults) => {
+  const lines = [];
+  const run = new ImageRun(seed, { listener: (line) => lines.push(line) });
   await drive(run);
+  expect(lines.join('\n')).toMatch(faults);
   expect(run.outcome().violation).toBe(null);
 });

@@ -12,7 +12,7 @@ const faultMsMin = 86_400_000;
 /** A clock counts as correct once it has run for the size of its step and this much longer. */
 const settleMs = 600_000;
 /** The clocks of two machines may differ by this much on an ordinary day. */
-const skewMsMax = 600_000;
+export const skewMsMax = 600_000;
 
 /** An entry that is about to be applied. */
 export type ClockReading = {
@@ -41,7 +41,7 @@ export class ClockHistory {
   /** The cluster time until which the replay looks for the step back that matches a step forward. */
   #undecidedUntilMs = 0;
   /** What a step forward over the requested time may mean, if no step back matches it. */
-  #jump: { readonly revisionBeforeTerm: number } | 'ahead' | null = null;
+  #jump: { readonly before: string; readonly revision: number } | 'ahead' | null = null;
   /** True if a step may match one from before the replay. `findCorrections` sets it. */
   needsEarlierStart = false;
 
@@ -91,8 +91,8 @@ export class ClockHistory {
     const jump = this.#jump;
     if (jump === 'ahead')
       return `the clock was ahead after a restart or election, so revision ${chosen} may lack writes from before this time; check the later revisions with --at REVISION`;
-    if (jump === null || jump.revisionBeforeTerm >= chosen) return null;
-    return `the clock jumped over this time, so it is ambiguous: using revision ${chosen}; for the state before the last restart or election use --at ${jump.revisionBeforeTerm}`;
+    if (jump === null || jump.revision >= chosen) return null;
+    return `the clock jumped over this time, so it is ambiguous: using revision ${chosen}; for the state before ${jump.before} use --at ${jump.revision}`;
   }
 
   /** Returns the spans without their steps back. `isLate` selects the latest possible times. */
@@ -128,9 +128,12 @@ export class ClockHistory {
       if (isAheadOfStore(span)) {
         // The store's clock gives the true times only up to the next outage.
         if (spans.slice(at).some(({ isNewTerm }) => isNewTerm)) this.#jump = 'ahead';
+        // Cluster time omits a pause of the leader, so the entry may be as late as its upload.
+        else if (span.storedAtMs > this.#targetMs)
+          this.#jump = { before: 'the jump', revision: span.revision };
       } else if (termStart?.revision && termStart.clusterMs + span.offsetMs > this.#targetMs) {
         // The clock may have stood still during an outage, but a suspended machine looks the same.
-        this.#jump = { revisionBeforeTerm: termStart.revision };
+        this.#jump = { before: 'the last restart or election', revision: termStart.revision };
       }
     }
   }

@@ -74,17 +74,17 @@ export class HistoryChecker {
     throw new Violation('history', `no cluster ever had exactly these files: ${paths.join(' ')}`);
   }
 
-  /** Checks that `restored` is the state that one site had at the simulated time `atMs`. */
-  checkTime({ state, isEndOfEpoch }: RestoredState, atMs: number): void {
+  /** Returns `null` if a restored state is one that a site had at the simulated time `atMs`. */
+  findTimeError({ state, isEndOfEpoch }: RestoredState, atMs: number): string | null {
     const what = `a restore to ${atMs.toFixed(0)} ms`;
     const [last] = listWrites(state).at(-1) ?? [];
     if (last !== undefined && this.#getWrittenAtMs(last) > atMs + timeErrorMsMax)
-      throw new Violation('history', `${what} has ${last} from ${this.#getWrittenAtMs(last)} ms`);
+      return `${what} has ${last} from ${this.#getWrittenAtMs(last)} ms`;
     const isCurrent = (later: readonly string[] | null): boolean =>
       later?.every((path) => this.#getWrittenAtMs(path) > atMs - timeErrorMsMax) ?? false;
     if (isEndOfEpoch || this.#sites.some((site) => isCurrent(this.#findLaterWrites(site, state))))
-      return;
-    throw new Violation('history', `${what} ends with ${last}, and lacks earlier writes`);
+      return null;
+    return `${what} ends with ${last}, and lacks earlier writes`;
   }
 
   /** Returns what the site's status must be, apart from any note, if `stored` is the latest backup. */

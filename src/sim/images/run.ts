@@ -63,6 +63,7 @@ export class ImageRun extends Simulation {
   #deferredKeyChecks: (() => void)[] | null = null;
   #rolledBackAtMs = 0;
   readonly #wrongClockPeriods: Period[] = [];
+  readonly #pauses: Period[] = [];
   readonly #counts = createTally([
     'runs',
     'clone',
@@ -398,6 +399,8 @@ export class ImageRun extends Simulation {
       this.#trace(`partition at ${machine.name}: ${shape.map((it) => it.join('>')).join(' ')}`);
       return void this.world.after(forMs, net.partition(shape));
     }
+    const fromMs = this.world.nowMs;
+    if (kind === 'pause') this.#pauses.push({ fromMs, toMs: fromMs + forMs });
     if (kind === 'pause') machine.pause(false);
     else machine[kind]();
     this.world.after(forMs, () => (kind === 'pause' ? machine.resume() : machine.start([])));
@@ -491,10 +494,24 @@ export class ImageRun extends Simulation {
       const store = this.#retiredStore ?? site.store;
       const restored = await this.#checker.restore(store, site, { kind: 'time', wallMs });
       this.#counts.times++;
-      if (this.#wrongClockPeriods.some((period) => contains(period, atMs)))
+      if (this.#wrongClockPeriods.some((period) => contains(period, atMs))) {
         this.#counts.timesExcused++;
-      else this.#checker.checkTime(restored, atMs);
+        continue;
+      }
+      let error = this.#checker.findTimeError(restored, atMs);
+      const [, other] = /--at (\d+)$/.exec(restored.clockWarning ?? '') ?? [];
+      if (error !== null && other !== undefined && this.#isPausedOverClockStep(atMs)) {
+        const target = { kind: 'revision', revision: Number(other) } as const;
+        error = this.#checker.findTimeError(await this.#checker.restore(store, site, target), atMs);
+      }
+      if (error !== null) throw new Violation('history', error);
     }
+  }
+
+  /** No entry shows when the clock of a paused machine changed, so a warning must name the true state. */
+  #isPausedOverClockStep(atMs: number): boolean {
+    const steps = this.#wrongClockPeriods.flatMap(({ fromMs, toMs }) => [fromMs, toMs]);
+    return this.#pauses.some((it) => contains(it, atMs) && steps.some((ms) => contains(it, ms)));
   }
 
   async #awaitService(site: Site): Promise<void> {

@@ -429,6 +429,22 @@ test.each([
   },
 );
 
+test('a restore to a time in a pause names both states if the clock returns ahead', async () => {
+  const { at, clock, fakeCluster, stepClock, write } = await createClockFixture({
+    hasOwnStoreClock: true,
+  });
+  const [, last] = await write(2);
+  await clock.advance(60_000);
+  fakeCluster.pausedMs += 60_000;
+  await stepClock(14 * dayMs);
+  const [, resumed] = await write(2);
+  expect((await at({ wallMs: last.wallMs + 30_000 })).clockWarning).toMatch(
+    new RegExp(`before the jump use --at ${last.revision}$`),
+  );
+  for (const { revision, wallMs } of [{ ...last, wallMs: last.wallMs - 100 }, resumed])
+    expect(await at({ wallMs })).toEqual({ revision, clockWarning: null });
+});
+
 test("a store's clock that is behind changes no restore by time", async () => {
   const { at, stepClock, write } = await createClockFixture({ hasOwnStoreClock: true });
   await stepClock(dayMs);
