@@ -40,6 +40,13 @@ export type StoredFullCopy = FullCopyName & {
   readonly objectNames: readonly string[];
 };
 
+/** All stored objects of an epoch, in order. */
+export type EpochObjects = {
+  readonly increments: readonly StoredIncrement[];
+  /** Includes incomplete full copies. */
+  readonly fullCopies: readonly StoredFullCopy[];
+};
+
 export type StoredEpoch = {
   readonly claim: EpochClaim;
   /** `claimed` means that it is not yet decided whether the epoch starts. */

@@ -50,6 +50,7 @@ export {
 export { continuationName } from './names.ts';
 export { hasObjection } from './objections.ts';
 export { replayWrites, type WriteListener, type WriteQuery } from './past-writes.ts';
+export type { RetentionPolicy } from './pruning/retention.ts';
 export {
   createValueSearch,
   searchCancelledError,
@@ -58,7 +59,6 @@ export {
   type ValueSearch,
 } from './repair/find-values.ts';
 export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
-export type { RetentionPolicy } from './retention.ts';
 export { Spool } from './scratch/spool.ts';
 export type { ScratchValues } from './scratch/values.ts';
 export { seal, unseal } from './seal.ts';

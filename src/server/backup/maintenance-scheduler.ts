@@ -38,6 +38,7 @@ export class MaintenanceScheduler {
   readonly #deps: MaintenanceSchedulerDeps;
   readonly #stopController = new AbortController();
   #verification = noVerification;
+  #latestCopySeenAtMs = 0;
 
   constructor(deps: MaintenanceSchedulerDeps) {
     this.#deps = deps;
@@ -71,13 +72,16 @@ export class MaintenanceScheduler {
   }
 
   async #runOnce(mayWork: boolean): Promise<void> {
-    const { isCopying, runMaintenance } = this.#deps;
+    const { clock, isCopying, runMaintenance } = this.#deps;
     const { signal } = this.#stopController;
     if (signal.aborted) return;
+    const latestCopyAgeMs = clock.now() - this.#latestCopySeenAtMs;
     const proof = await runMaintenance(
-      { mayWork, isCopying: isCopying(), proof: this.#verification },
+      { mayWork, isCopying: isCopying(), proof: this.#verification, latestCopyAgeMs },
       signal,
     );
+    if (proof !== null && proof.latestCopy !== this.#verification.latestCopy)
+      this.#latestCopySeenAtMs = clock.now();
     if (proof !== null) this.#verification = proof;
     // The run may have been killed for using too much memory. A read-only run needs little and
     // still detects overdue verification.

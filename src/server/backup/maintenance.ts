@@ -1,41 +1,33 @@
 // One maintenance run on a backup store: prunes old objects, merges increments, and verifies the
 // backup with a test restore.
 import { ClusterError, type Lineage, limits, sameLineage } from '../../base/index.ts';
-import { LaterReleaseError } from '../../core/tree/index.ts';
 import type { Clock, Logger, StoredObject } from '../../io/interfaces/index.ts';
-import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
 import {
   type BackupStore,
+  type EpochObjects,
   listAllFullCopies,
   listIncrements,
   type StoredEpoch,
 } from './catalogue.ts';
 import { findChainBase, findGap } from './chain.ts';
-import { readFullCopy, readFullState } from './full-copy.ts';
 import { pruneContinuations } from './history/continuations.ts';
 import { findOpenNote } from './history/notes.ts';
 import { listRecentIncrements } from './log-listing.ts';
 import { checkStore } from './marker.ts';
-import { findUnmerged, mergeIncrements, readIntactIncrement } from './merge.ts';
-import { logPrefix, markerName } from './names.ts';
+import { findUnmerged, mergeIncrements } from './merge.ts';
+import { logPrefix } from './names.ts';
 import { NodeView } from './node-view.ts';
+import { AgeCounter, type EpochAges } from './pruning/ages.ts';
+import { prune } from './pruning/prune.ts';
+import type { RetentionPolicy } from './pruning/retention.ts';
 import { formatWallTime } from './restore.ts';
-import type { EpochObjects, RetentionPolicy } from './retention.ts';
-import {
-  findDoubtfulMs,
-  findMergedBefore,
-  findObsoleteVerifications,
-  findPrunable,
-  findRetentionBase,
-  type RetentionTimes,
-} from './retention.ts';
-import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt } from './seal.ts';
 import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
 import { listEpochs } from './stored-epochs.ts';
 import type { NodeLog, VerificationReport } from './types.ts';
 import {
   checkSpaceForRestore,
+  findObsoleteVerifications,
   findTestedMs,
   findVerifiedFullCopy,
   listVerifications,
@@ -54,6 +46,8 @@ export type MaintenanceRequest = {
   readonly isCopying: boolean;
   /** The previous verification report. */
   readonly proof: VerificationReport;
+  /** How long ago a report first named `proof.latestCopy`, by a monotonic clock. */
+  readonly latestCopyAgeMs: number;
 };
 
 export type MaintenanceDeps = BackupStore & {
@@ -94,6 +88,9 @@ type StoreInventory = {
   readonly verifications: readonly StoredObject[];
 };
 
+const findLatestPrefix = ({ fullCopies }: EpochObjects): string | undefined =>
+  fullCopies.findLast(({ isComplete }) => isComplete)?.prefix;
+
 class MaintenanceRun {
   readonly #deps: MaintenanceDeps;
   readonly #node: NodeView;
@@ -120,7 +117,8 @@ class MaintenanceRun {
     }
   }
 
-  async run({ mayWork, isCopying, proof }: MaintenanceRequest): Promise<VerificationReport | null> {
+  async run(request: MaintenanceRequest): Promise<VerificationReport | null> {
+    const { mayWork, isCopying, proof } = request;
     const inventory = await this.#readInventory(mayWork);
     if (inventory === null) return null;
     if (!mayWork) return this.#buildReport(inventory, proof);
@@ -128,7 +126,7 @@ class MaintenanceRun {
     const extraDelayMs = isCopying ? limits.backupMaintenanceMs : 0;
     const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + extraDelayMs <= nowMs;
     // Prune first, because the store may be full.
-    if (mayPrune && (await this.#tryDeletion(this.#prune(inventory))))
+    if (mayPrune && (await this.#tryDeletion(this.#prune(inventory, request))))
       this.#isDeletionDenied = false;
     // A partial listing may omit the merged increments before the latest full copy.
     const full = mayPrune ? undefined : epochObjects.fullCopies.findLast((it) => it.isComplete);
@@ -234,9 +232,11 @@ class MaintenanceRun {
     const isOwn = known.atMs === null || known.atMs === atMs;
     const tookMs = isOwn ? known.tookMs : null;
     const isDeletionDenied = this.#isDeletionDenied;
+    const latestCopy = findLatestPrefix(epochObjects);
     const summary = {
       atMs,
       tookMs,
+      ...(latestCopy !== undefined && { latestCopy }),
       ...(isDeletionDenied !== undefined && { isDeletionDenied }),
       ...(await checkSpaceForRestore(this.#deps, epochObjects)),
     };
@@ -275,18 +275,14 @@ class MaintenanceRun {
     return (await this.tryStep(() => deletion.then(() => true, onError))) ?? false;
   }
 
-  async #prune({
-    epochs,
-    epochObjects,
-    lineage,
-    storeNowMs: nowMs,
-    verifications,
-  }: StoreInventory): Promise<void> {
-    const { logger, wallMs } = this.#deps;
-    const extraMs = findDoubtfulMs(epochObjects, [...epochs, ...verifications], nowMs);
-    const { dailyMs, everyMs } = this.#deps.retentionPolicy;
-    const retentionPolicy = { everyMs: everyMs + extraMs, dailyMs: dailyMs + extraMs };
-    let endMs: number | null = null;
+  async #prune(
+    { epochs, epochObjects, lineage, storeNowMs: nowMs, verifications }: StoreInventory,
+    { latestCopyAgeMs, proof }: MaintenanceRequest,
+  ): Promise<void> {
+    const { logger, retentionPolicy, wallMs } = this.#deps;
+    const isSeen =
+      proof.latestCopy !== undefined && proof.latestCopy === findLatestPrefix(epochObjects);
+    const counter = new AgeCounter(this.#deps, isSeen ? latestCopyAgeMs : 0);
     let isVerified = false;
     let removed = 0;
     for (const { claim, state, storedAtMs } of epochs.toReversed()) {
@@ -294,17 +290,11 @@ class MaintenanceRun {
       if (state === 'given up' && nowMs - storedAtMs > 2 * limits.backupGraceMs) continue;
       const isNewest = sameLineage(claim.lineage, lineage);
       const objects = isNewest ? epochObjects : await this.#listObjects(claim.lineage);
-      // A clock that was behind may have dated the next epoch before this one's last upload.
-      const lastMs = [...objects.increments, ...objects.fullCopies].reduce(
-        (ms, it) => Math.max(ms, unlessFuture(it.storedAtMs, nowMs)),
-        0,
-      );
-      // Use the earlier of the two clocks, so that one that runs ahead deletes nothing.
-      const when = {
-        nowMs: Math.min(nowMs, wallMs()),
-        // An abandoned epoch is never restored.
-        epochEndedAtMs: state === 'given up' ? -Infinity : endMs && Math.max(endMs, lastMs),
-      };
+      // An abandoned epoch is never restored, and an undecided one has no age yet.
+      let ages: EpochAges = { byPrefix: new Map(), endMs: state === 'given up' ? Infinity : 0 };
+      if (state === 'begun')
+        ages = await counter.measureEpoch(claim.lineage.epoch, objects.fullCopies);
+      const when = { nowMs: Math.min(nowMs, wallMs()), ages };
       const done = await prune(this.#deps, objects, retentionPolicy, when, isVerified);
       isVerified ||= done.hasVerifiedCopy;
       removed += done.removedCount;
@@ -316,101 +306,9 @@ class MaintenanceRun {
         ];
         await pruneContinuations(this.#deps, claim.lineage, new Set(ends));
       }
-      // Until an epoch has stored its first full copy, a restore needs the previous epoch.
-      if (state === 'begun' && objects.fullCopies.some(({ isComplete }) => isComplete))
-        endMs = storedAtMs;
     }
     const obsolete = findObsoleteVerifications(verifications, nowMs);
     await this.#deps.store.remove(obsolete.map(({ name }) => name));
     if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');
   }
-}
-
-/**
- * Deletes the expired objects of an epoch. Its latest verified full copy is retained, unless
- * `isProved` says that a later epoch has one.
- *
- * @throws ERR_STORE_REFUSED without permission to delete.
- */
-export async function prune(
-  backupStore: BackupStore,
-  objects: EpochObjects,
-  keep: RetentionPolicy,
-  times: RetentionTimes,
-  isProved: boolean,
-): Promise<{ readonly removedCount: number; readonly hasVerifiedCopy: boolean }> {
-  const deleted = new Set<string>();
-  const remove = async (names: readonly string[]) => {
-    for (let at = 0; at < names.length; at += limits.storePageNames) {
-      await backupStore.store.remove(names.slice(at, at + limits.storePageNames));
-    }
-    for (const name of names) deleted.add(name);
-  };
-  const verified = isProved ? null : await findVerifiedFullCopy(backupStore, objects.fullCopies);
-  const end = { hasVerifiedCopy: isProved || verified !== null };
-  const merged = findReplacedParts(objects, times.nowMs);
-  const isDue =
-    merged.length + findPrunable(objects, keep, times, verified?.prefix ?? null).length > 0;
-  if (!isDue) return { ...end, removedCount: 0 };
-  // Test the permission to delete before reading anything.
-  await backupStore.store.remove([`${markerName}-none`]);
-  for (const { mergedIncrement, parts } of merged) {
-    // If the merged increment is damaged, delete it and keep its parts to be merged again.
-    const isIntact = (await readIntactIncrement(backupStore, mergedIncrement)) !== null;
-    await remove(isIntact ? parts.map(({ name }) => name) : [mergedIncrement.name]);
-  }
-  for (;;) {
-    const remaining = {
-      increments: objects.increments.filter(({ name }) => !deleted.has(name)),
-      fullCopies: objects.fullCopies.filter(
-        ({ objectNames }) => !objectNames.some((name) => deleted.has(name)),
-      ),
-    };
-    const names = findPrunable(remaining, keep, times, verified?.prefix ?? null);
-    const first = findRetentionBase(remaining, keep, times);
-    if (names.length === 0 || first === null || (await isReadable(backupStore, first))) {
-      await remove(names);
-      return { ...end, removedCount: deleted.size };
-    }
-    // The full copy from which the retained log starts is unreadable. Delete it, so that the
-    // previous full copy takes its place.
-    await remove(first.objectNames);
-  }
-}
-
-async function isReadable(backupStore: BackupStore, { prefix }: StoredFullCopy): Promise<boolean> {
-  const values = await ScratchValues.open(backupStore.scratchSpace);
-  try {
-    await readFullState(backupStore, prefix, await readFullCopy(backupStore, prefix), values);
-    return true;
-  } catch (error) {
-    if (isCorrupt(error)) return false;
-    // An earlier epoch may have run a later release, which can still read this copy.
-    if (error instanceof LaterReleaseError) return true;
-    throw error;
-  } finally {
-    await values.close();
-  }
-}
-
-/** Returns each merged increment that is old enough, with the parts that it replaces. */
-function findReplacedParts(
-  { increments }: EpochObjects,
-  nowMs: number,
-): { readonly mergedIncrement: StoredIncrement; readonly parts: readonly StoredIncrement[] }[] {
-  const small = increments.filter(({ isFinal }) => !isFinal);
-  let from = 0;
-  return findMergedBefore(increments, nowMs - limits.backupMergedGraceMs).flatMap(
-    (mergedIncrement) => {
-      while ((small[from]?.firstIndex ?? mergedIncrement.firstIndex) < mergedIncrement.firstIndex)
-        from++;
-      const parts: StoredIncrement[] = [];
-      for (let at = from; at < small.length; at++) {
-        const part = small[at] as StoredIncrement;
-        if (part.firstIndex > mergedIncrement.lastIndex) break;
-        if (part.lastIndex <= mergedIncrement.lastIndex) parts.push(part);
-      }
-      return parts.length === 0 ? [] : [{ mergedIncrement, parts }];
-    },
-  );
 }

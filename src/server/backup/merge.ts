@@ -43,14 +43,12 @@ export function findCoveredIncrements(
   });
 }
 
+export const finalIncrements = (logs: readonly StoredIncrement[]): StoredIncrement[] =>
+  logs.filter(({ isFinal }) => isFinal);
+
 /** Returns the increments whose entries are not yet contained in a final (merged) increment. */
 export function findUnmerged(logs: readonly StoredIncrement[]): StoredIncrement[] {
-  const held = new Set(
-    findCoveredIncrements(
-      logs.filter(({ isFinal }) => isFinal),
-      logs,
-    ),
-  );
+  const held = new Set(findCoveredIncrements(finalIncrements(logs), logs));
   return logs.filter((log) => !held.has(log));
 }
 

@@ -53,7 +53,7 @@ export const redateFullCopies = (
     return isWrong && Number.isFinite(storeNowMs) ? { ...full, wallMs: full.storedAtMs } : full;
   });
 
-/** Dates the end of a replay. A copy with the time of a clock that was behind would expire earlier objects. */
+/** Dates the end of a replay. A copy with the time of a clock that was behind would hide earlier states from a restore by time. */
 export class StateClock {
   readonly #storeNowMs: number;
   readonly #offsets = new Set<number>();

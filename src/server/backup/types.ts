@@ -98,6 +98,8 @@ export type VerificationReport = {
   readonly trouble: string | null;
   /** Set if the store may lack the space for the full copy that a restore stores first. */
   readonly spaceWarning?: string;
+  /** The name of the epoch's latest full copy, if it has one. */
+  readonly latestCopy?: string;
   /** Whether the store denies deletion. Absent until a maintenance run has tried it. */
   readonly isDeletionDenied?: boolean;
 };

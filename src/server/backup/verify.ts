@@ -3,14 +3,18 @@
 import { ClusterError, formatByteSize, type Lineage, limits, noBytes } from '../../base/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
-import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
+import {
+  type BackupStore,
+  type EpochObjects,
+  listFullCopies,
+  type StoredFullCopy,
+} from './catalogue.ts';
 import { hashEntry, noHash } from './entries.ts';
 import { readFullCopy, storeFullCopy, toMeta } from './full-copy.ts';
-import { findUnmerged } from './merge.ts';
+import { finalIncrements, findUnmerged } from './merge.ts';
 import { verifiedName, verifiedPrefix } from './names.ts';
 import type { NodeView } from './node-view.ts';
 import { type RestoreDeps, restore } from './restore.ts';
-import { type EpochObjects, finalIncrements } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
 import { findFirstUploadMs, isFuture, StateClock, unlessFuture } from './store-clock.ts';
@@ -111,6 +115,15 @@ export async function listVerifications(
   const records: StoredObject[] = [];
   for await (const record of store.list(`${verifiedPrefix(lineage)}/`)) records.push(record);
   return records;
+}
+
+/** Returns all records but the latest. One with a future time must never count as a test restore. */
+export function findObsoleteVerifications(
+  records: readonly StoredObject[],
+  nowMs: number,
+): StoredObject[] {
+  const latest = records.findLast(({ storedAtMs }) => !isFuture(storedAtMs, nowMs));
+  return records.filter((record) => record !== latest);
 }
 
 /**

@@ -45,7 +45,7 @@ const maintain = (
   const wallMs = () => fakeCluster.wallFrom + clock.now();
   const retentionPolicy = { everyMs: dayMs, dailyMs: dayMs };
   const deps = { ...backupStore, clock, logger, node: fakeCluster.node(), retentionPolicy, wallMs };
-  return runMaintenance(deps, { mayWork, isCopying: false, proof });
+  return runMaintenance(deps, { mayWork, isCopying: false, proof, latestCopyAgeMs: 0 });
 };
 
 /** Returns the requests and listed names of each task. */

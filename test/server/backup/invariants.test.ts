@@ -3,7 +3,7 @@ import { nodeId, soleMembership } from '../../../src/base/index.ts';
 import { encodeEntry } from '../../../src/protocol/index.ts';
 import { noHash } from '../../../src/server/backup/entries.ts';
 import { storeIncrement } from '../../../src/server/backup/increment.ts';
-import { findPrunable } from '../../../src/server/backup/retention.ts';
+import { findPrunable } from '../../../src/server/backup/pruning/retention.ts';
 
 const dayMs = 86_400_000;
 
@@ -19,7 +19,7 @@ test('B1: retention does not select the full copy that the retained log starts f
     storedAtMs: 0,
   };
   const keep = { everyMs: dayMs, dailyMs: 0 };
-  const when = { nowMs: 9 * dayMs, epochEndedAtMs: null };
+  const when = { nowMs: 9 * dayMs, ages: { byPrefix: new Map([['a', 9 * dayMs]]), endMs: dayMs } };
   expect(() =>
     findPrunable({ increments: [], fullCopies: [full] } as never, keep, when, null),
   ).toThrow('B1: ');

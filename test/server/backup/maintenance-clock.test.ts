@@ -1,7 +1,9 @@
 // @slow
 // By default the store is a local directory, so its times come from the node's wrong clock.
 import { expect, test } from 'vitest';
+import { createPrng } from '../../../src/base/index.ts';
 import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
+import { scale } from '../../support/scale.ts';
 import { createClockFixture } from './clock-fixture.ts';
 import { dayMs, firstFrom, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
@@ -36,12 +38,22 @@ async function withHistory(days = 2, options = {}) {
     await during();
     await stepClock(-errorDays * dayMs);
   };
-  const replaceCluster = () =>
+  /** The next leader continues from the cluster time of the last entry. */
+  const restart = (downMs = 0) =>
+    whileStopped(async () => {
+      await clock.advance(downMs);
+      fakeCluster.pausedMs = Math.floor(clock.now()) - fakeCluster.state.clusterTime;
+      fakeCluster.term++;
+      fakeCluster.set('/started');
+    }).then(() => clock.advance(2000));
+  const replaceCluster = (skippedMs = 0) =>
     whileStopped(async () => {
       const found = await fixture.restored();
       const claimant = { epochId: 'E', isForced: true, wallMs: fakeCluster.wallFrom + clock.now() };
       const cluster = await findCluster(backupStore, 'prod');
-      const begun = fixture.beginEpoch(cluster, claimant, found, firstFrom(found.state));
+      const state = { ...found.state, clusterTime: found.state.clusterTime + skippedMs };
+      fakeCluster.pausedMs -= skippedMs;
+      const begun = fixture.beginEpoch(cluster, claimant, found, firstFrom(state));
       await clock.quiet();
       fakeCluster.continueFrom(await begun);
     });
@@ -58,7 +70,7 @@ async function withHistory(days = 2, options = {}) {
     return lost;
   };
   await work(days * 24);
-  return { ...fixture, findLost, maintain, replaceCluster, whileStopped, withClock, work };
+  return { ...fixture, findLost, maintain, replaceCluster, restart, withClock, work };
 }
 
 const faults = {
@@ -77,6 +89,20 @@ const faults = {
     await withClock(21, () => work(2));
     await work(3);
     await withClock(22, () => work(2));
+  },
+  'two jumps ahead without a write between them': async ({ maintain, withClock, work }) => {
+    await withClock(21, () => work(1.02));
+    await maintain(51);
+    await withClock(21, () => maintain(1.02));
+  },
+  'two steps back': async ({ withClock, work }) => {
+    await withClock(-5, () => work(12));
+    await work(11);
+    await withClock(-2, () => work(12));
+  },
+  'a clock 21 days ahead for 3 days': ({ withClock, work }) => withClock(21, () => work(72)),
+  'two restarts with a clock that is ahead': async ({ restart, withClock, work }) => {
+    for (const days of [21, 42]) await withClock(days, () => restart().then(() => work(2)));
   },
   'a restore while the clock is ahead': ({ replaceCluster, withClock, work }) =>
     withClock(21, () => replaceCluster().then(() => work(3))),
@@ -122,12 +148,59 @@ test.each([4, 12, 20])(
   },
 );
 
-test('states expire a day after a long outage', async () => {
-  const { clock, findLost, maintain, whileStopped } = await withHistory();
-  await whileStopped(() => clock.advance(21 * dayMs));
-  await maintain(23);
+test('any clock faults expire no state of the last week, and stop no expiry', async () => {
+  for (let seed = 1; seed <= scale(200, 6); seed++) {
+    const { below } = createPrng(seed);
+    const pick = (choices) => choices[below(choices.length)];
+    const history = await withHistory(9, { hasOwnStoreClock: below(4) === 0 });
+    const { findLost, maintain, withClock, work } = history;
+    const lostCount = (await findLost(Number.POSITIVE_INFINITY)).length;
+    const run = () => pick([work, maintain])(pick([1.02, 5, 12, 30]));
+    for (let i = 0; i < 5; i++) {
+      await withClock(pick([-1, 1]) * pick([0.5, 1.25, 2, 5, 21]), run);
+      await run();
+      expect(await findLost(), `seed ${seed}`).toEqual([]);
+    }
+    await work(48);
+    const lost = await findLost(Number.POSITIVE_INFINITY);
+    expect(lost.length, `seed ${seed}`).toBeGreaterThan(lostCount);
+  }
+});
+
+test('the states before a long outage expire after a week of running', async () => {
+  const { findLost, maintain, restart } = await withHistory();
+  await restart(21 * dayMs);
+  await maintain(5 * 24);
   expect(await findLost(Number.POSITIVE_INFINITY)).toEqual([]);
-  await maintain(4);
+  await maintain(9 * 24);
+  expect(await findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
+});
+
+test('an idle cluster keeps only its latest state after the daily period', async () => {
+  const { maintain, store } = await withHistory(4);
+  await maintain(33 * 24);
+  expect([fullCopyNames(store).length, incrementNames(store)]).toEqual([1, []]);
+});
+
+test('an idle cluster that restarts every day retains at most twice the daily copies', async () => {
+  const { maintain, restart, store } = await withHistory(0);
+  for (let day = 0; day < 75; day++) await restart().then(() => maintain(26));
+  expect(fullCopyNames(store).length).toBeGreaterThan(30);
+  expect(fullCopyNames(store).length).toBeLessThan(66);
+});
+
+test('a restore of a state with a later cluster time expires no state of the last week', async () => {
+  const { findLost, replaceCluster, work } = await withHistory(9);
+  await replaceCluster(21 * dayMs);
+  await work(26);
+  expect(await findLost()).toEqual([]);
+});
+
+test('a damaged full copy stops no expiry', async () => {
+  const { findLost, store, work } = await withHistory(7);
+  store.objects.get(fullCopyNames(store).at(-3)).bytes.fill(0, 48);
+  await work(4 * 24);
+  expect(await findLost()).toEqual([]);
   expect(await findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
 });
 

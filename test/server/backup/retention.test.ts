@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { createPrng as prngOf } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
-import { findPrunable } from '../../../src/server/backup/retention.ts';
+import { findPrunable } from '../../../src/server/backup/pruning/retention.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
 test('after pruning, any time in the last week and one state for each of 30 days can be restored @slow', async () => {
@@ -83,23 +83,39 @@ const full = (index, dayOf, isComplete = true) => ({
 });
 const keep = { everyMs: 2 * dayMs, dailyMs: 5 * dayMs };
 
+function timesAt(day, { fullCopies }, endDay = day) {
+  const nowMs = day * dayMs;
+  const byPrefix = new Map(
+    fullCopies.map(({ prefix, storedAtMs }) => [prefix, nowMs - storedAtMs]),
+  );
+  return { nowMs, ages: { byPrefix, endMs: nowMs - endDay * dayMs } };
+}
+
 test('eventually prunes everything of a superseded epoch except its last verified full copy', () => {
   const held = {
     increments: [log(1, 10, 9.5), log(11, 20, 10.5), log(21, 30, 10.9)],
     fullCopies: [full(10, 9.6), full(20, 10.6)],
   };
-  const at = (day, proved = null) =>
-    findPrunable(held, keep, { nowMs: day * dayMs, epochEndedAtMs: 11 * dayMs }, proved);
+  const at = (day, proved = null) => findPrunable(held, keep, timesAt(day, held, 11), proved);
   expect(at(11.5)).toEqual([]);
   expect(at(13.5)).toEqual(['log 1-10']);
   expect(at(14.1)).toEqual(['log 1-10', 'log 11-20', 'log 21-30']);
-  expect(at(16.5)).toEqual(['full 10', 'log 1-10', 'log 11-20', 'log 21-30']);
+  expect(at(16.7)).toEqual(['full 10', 'log 1-10', 'log 11-20', 'log 21-30']);
   expect(at(17.1, 'full 20')).toHaveLength(4);
   expect(at(17.1)).toHaveLength(5);
 });
 
+test.each([
+  ['a true date', 11.2, ['full 20']],
+  ['a date that is ahead', 10.9, []],
+])('of two full copies with one date, the first is pruned only if it has %s', (_, day, pruned) => {
+  const misdated = { ...full(20, day), wallMs: 11.2 * dayMs };
+  const held = { increments: [], fullCopies: [full(10, 9.9), misdated, full(30, 11.8)] };
+  expect(findPrunable(held, keep, timesAt(15, held), null)).toEqual(pruned);
+});
+
 test('prunes an incomplete full copy after a day', () => {
   const held = { increments: [log(1, 10, 1)], fullCopies: [full(10, 1.5, false)] };
-  const at = (day) => findPrunable(held, keep, { nowMs: day * dayMs, epochEndedAtMs: null }, null);
+  const at = (day) => findPrunable(held, keep, timesAt(day, held), null);
   expect([at(2), at(3), at(30)]).toEqual([[], ['full 10'], ['full 10']]);
 });

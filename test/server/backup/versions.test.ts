@@ -7,7 +7,7 @@ import { decodeIncrement } from '../../../src/protocol/index.ts';
 import { listAllFullCopies, readObject } from '../../../src/server/backup/catalogue.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { findCluster, readEpochEnds } from '../../../src/server/backup/index.ts';
-import { prune } from '../../../src/server/backup/maintenance.ts';
+import { prune } from '../../../src/server/backup/pruning/prune.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { createBackupFixture, dayMs, fullCopyNames, incrementNames } from './fixture.ts';
 
@@ -98,7 +98,8 @@ describe('a full copy of a later behaviour version', () => {
     const { backupStore, fakeCluster, store, wallMs } = await createLaterCopy();
     const fullCopies = await listAllFullCopies(store, fakeCluster.lineage);
     const increments = [{ name: incrementNames(store)[0], lastIndex: 1, storedAtMs: 0 }];
-    const times = { nowMs: wallMs + 3 * dayMs, epochEndedAtMs: null };
+    const byPrefix = new Map([[fullCopies[0].prefix, 3 * dayMs]]);
+    const times = { nowMs: wallMs + 3 * dayMs, ages: { byPrefix, endMs: 0 } };
     const keep = { everyMs: dayMs, dailyMs: 0 };
     const done = await prune(backupStore, { fullCopies, increments }, keep, times, false);
     expect([done.removedCount, fullCopyNames(store).length]).toEqual([1, 1]);
