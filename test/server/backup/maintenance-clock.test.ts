@@ -1,7 +1,7 @@
 // @slow
 // By default the store is a local directory, so its times come from the node's wrong clock.
 import { expect, test } from 'vitest';
-import { createPrng } from '../../../src/base/index.ts';
+import { ClusterError, createPrng } from '../../../src/base/index.ts';
 import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
 import { scale } from '../../support/scale.ts';
 import { createClockFixture } from './clock-fixture.ts';
@@ -101,8 +101,11 @@ const faults = {
     await withClock(-2, () => work(12));
   },
   'a clock 21 days ahead for 3 days': ({ withClock, work }) => withClock(21, () => work(72)),
-  'two restarts with a clock that is ahead': async ({ restart, withClock, work }) => {
-    for (const days of [21, 42]) await withClock(days, () => restart().then(() => work(2)));
+  'six restarts with a clock that is ahead': async ({ restart, withClock, work }) => {
+    for (let i = 0; i < 6; i++) {
+      await withClock(21, () => restart().then(() => work(2)));
+      await restart().then(() => work(25));
+    }
   },
   'a restore while the clock is ahead': ({ replaceCluster, withClock, work }) =>
     withClock(21, () => replaceCluster().then(() => work(3))),
@@ -196,12 +199,19 @@ test('a restore of a state with a later cluster time expires no state of the las
   expect(await findLost()).toEqual([]);
 });
 
-test('a damaged full copy stops no expiry', async () => {
-  const { findLost, store, work } = await withHistory(7);
-  store.objects.get(fullCopyNames(store).at(-3)).bytes.fill(0, 48);
-  await work(4 * 24);
+test('unreadable full copies expire too', async () => {
+  const { clock, fakeCluster, findLost, store, work } = await withHistory(9);
+  const [first] = fullCopyNames(store);
+  const { read } = store;
+  store.read = (name) => {
+    const ageMs = fakeCluster.wallFrom + clock.now() - store.objects.get(name)?.storedMs;
+    if (!name.endsWith('/end') || !(ageMs > 25 * dayMs)) return read(name);
+    return Promise.reject(new ClusterError('ERR_STORE_REFUSED', 'archived'));
+  };
+  await work(34 * 24);
+  store.read = read;
   expect(await findLost()).toEqual([]);
-  expect(await findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
+  expect(fullCopyNames(store)).not.toContain(first);
 });
 
 test.each([

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
-import { createPrng as prngOf } from '../../../src/base/index.ts';
+import { noBytes, createPrng as prngOf } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
+import { listFullCopies } from '../../../src/server/backup/catalogue.ts';
+import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
+import { AgeCounter } from '../../../src/server/backup/pruning/ages.ts';
 import { findPrunable } from '../../../src/server/backup/pruning/retention.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
@@ -119,3 +122,25 @@ test('prunes an incomplete full copy after a day', () => {
   const at = (day) => findPrunable(held, keep, timesAt(day, held), null);
   expect([at(2), at(3), at(30)]).toEqual([[], ['full 10'], ['full 10']]);
 });
+
+test.each([8, 24, -24, 21 * 24, -21 * 24])(
+  'a leader in turn whose clock is %i hours ahead adds at most a day to any age',
+  async (errorHours) => {
+    const { backupStore, fakeCluster, store } = await createBackupFixture();
+    const { lineage, state, wallFrom } = fakeCluster;
+    for (let i = 0; i < 60; i++) {
+      const [clusterTime, appliedTerm] = [i * 3 * hourMs, 1 + Math.floor(i / 4)];
+      const wallMs = wallFrom + clusterTime + (appliedTerm % 3 === 0 ? errorHours * hourMs : 0);
+      const copy = { ...state, appliedIndex: i + 10, appliedTerm, clusterTime };
+      await storeFullCopy(backupStore, lineage, copy, {
+        wallMs,
+        entryHash: noBytes,
+        isRestored: true,
+      });
+    }
+    const fulls = await listFullCopies(store, lineage);
+    const { byPrefix } = await new AgeCounter(backupStore, 0).measureEpoch(1, fulls);
+    const errorMs = byPrefix.get(fulls[0].prefix) - 59 * 3 * hourMs;
+    expect([errorMs >= 0, errorMs <= dayMs]).toEqual([true, true]);
+  },
+);

@@ -1,9 +1,8 @@
 // Measures the age of full copies by cluster time. Unlike a wall clock, it never runs ahead.
-import { limits } from '../../../base/index.ts';
-import { isArchived } from '../archived.ts';
+import { ClusterError, limits } from '../../../base/index.ts';
+import type { SnapshotMeta } from '../../../core/raft/index.ts';
 import { type BackupStore, concurrentReadsMax, type StoredFullCopy } from '../catalogue.ts';
 import { readFullCopy } from '../full-copy.ts';
-import { isCorrupt } from '../seal.ts';
 
 /** The time that has at least passed since an epoch's states. */
 export type EpochAges = {
@@ -13,11 +12,10 @@ export type EpochAges = {
   readonly endMs: number;
 };
 
-/** The last entry of a full copy. */
+/** The last entry of a full copy. `meta` is `null` if the copy is unreadable. */
 type Moment = {
   readonly epoch: number;
-  readonly term: number;
-  readonly clusterMs: number;
+  readonly meta: SnapshotMeta | null;
   readonly wallMs: number;
 };
 
@@ -25,15 +23,7 @@ type Moment = {
  * An election loses the cluster time since the last entry, so an idle cluster that restarts daily
  * would never expire its copies. The grace period absorbs this allowance twice if a clock was wrong.
  */
-const wallMsMax = limits.backupGraceMs / 2;
-
-function measureInterval(from: Moment, to: Moment): number {
-  // A restore may continue from any cluster time.
-  const isSameEpoch = from.epoch === to.epoch;
-  const clusterMs = isSameEpoch ? Math.max(0, to.clusterMs - from.clusterMs) : 0;
-  if (isSameEpoch && from.term === to.term) return clusterMs;
-  return Math.max(clusterMs, Math.min(to.wallMs - from.wallMs, wallMsMax));
-}
+const datedMsMax = limits.backupGraceMs / 2;
 
 /** Adds up the intervals between the full copies of a cluster, from its latest epoch to its first. */
 export class AgeCounter {
@@ -55,9 +45,7 @@ export class AgeCounter {
       const fulls = pending.splice(0, concurrentReadsMax);
       const moments = await Promise.all(fulls.map((full) => this.#readMoment(epoch, full)));
       for (const [at, { prefix }] of fulls.entries()) {
-        const moment = moments[at];
-        if (moment && this.#later) this.#ageMs += measureInterval(moment, this.#later);
-        this.#later = moment ?? this.#later;
+        this.#stepBackTo(moments[at] as Moment);
         ages.byPrefix.set(prefix, this.#ageMs);
         // Until an epoch has stored its first full copy, a restore needs the previous epoch.
         this.#endMs = this.#ageMs;
@@ -66,13 +54,24 @@ export class AgeCounter {
     return ages;
   }
 
-  async #readMoment(epoch: number, { prefix, wallMs }: StoredFullCopy): Promise<Moment | null> {
+  #stepBackTo(from: Moment): void {
+    const to = this.#later ?? from;
+    // A restore may continue from any cluster time.
+    const isComparable = from.epoch === to.epoch && from.meta !== null && to.meta !== null;
+    const clusterMs = isComparable ? Math.max(0, to.meta.time - from.meta.time) : 0;
+    // Each date bounds the earlier ones, so that the errors of repeated jumps do not add up.
+    const datedMs = Math.max(clusterMs, to.wallMs - from.wallMs);
+    const isExact = isComparable && from.meta.term === to.meta.term;
+    this.#ageMs += isExact ? clusterMs : Math.max(clusterMs, Math.min(datedMs, datedMsMax));
+    this.#later = { ...from, wallMs: to.wallMs - datedMs };
+  }
+
+  async #readMoment(epoch: number, { prefix, wallMs }: StoredFullCopy): Promise<Moment> {
     try {
-      const { term, time } = (await readFullCopy(this.#backupStore, prefix)).meta;
-      return { epoch, term, clusterMs: time, wallMs };
+      return { epoch, meta: (await readFullCopy(this.#backupStore, prefix)).meta, wallMs };
     } catch (error) {
-      if (isCorrupt(error) || isArchived(error)) return null;
-      throw error;
+      if (!(error instanceof ClusterError)) throw error;
+      return { epoch, meta: null, wallMs };
     }
   }
 }
