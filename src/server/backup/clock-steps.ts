@@ -34,6 +34,7 @@ type Span = ClockReading & { offsetMs: number; lastClusterMs: number };
 /** Records the clock during one replay, and then tells how to date the entries instead. */
 export class ClockHistory {
   readonly #targetMs: number;
+  readonly #searchMsMax: number;
   readonly #spans: Span[] = [];
   /** The revision when the clock first passed the requested time. */
   #firstRevision: number | null = null;
@@ -45,7 +46,9 @@ export class ClockHistory {
   /** True if a step may match one from before the replay. `findCorrections` sets it. */
   needsEarlierStart = false;
 
-  constructor(targetMs: number) {
+  /** @param hasFault  true if a clock is known to have been wrong, which justifies a longer replay. */
+  constructor(targetMs: number, hasFault: boolean) {
+    this.#searchMsMax = hasFault ? Number.POSITIVE_INFINITY : faultMsMin;
     this.#targetMs = targetMs;
   }
 
@@ -56,9 +59,11 @@ export class ClockHistory {
       this.#firstRevision ??= revision;
     const stepMs = offsetMs - (last?.offsetMs ?? offsetMs);
     if (wallMs - stepMs <= this.#targetMs && stepMs >= (isNewTerm ? skewMsMax : stepMsMin)) {
-      const untilMs = clusterMs + Math.min(stepMs, faultMsMin) + settleMs;
+      const untilMs = clusterMs + Math.min(stepMs, this.#searchMsMax) + settleMs;
       this.#undecidedUntilMs = Math.max(this.#undecidedUntilMs, untilMs);
     }
+    if (last === undefined && isAheadOfStore(reading))
+      this.#undecidedUntilMs = clusterMs + faultMsMin + settleMs;
     if (last?.offsetMs === offsetMs && !isNewTerm) last.lastClusterMs = clusterMs;
     else this.#spans.push({ ...reading, offsetMs, lastClusterMs: clusterMs });
     return wallMs;
@@ -105,10 +110,17 @@ export class ClockHistory {
       if (backMs < stepMsMin) continue;
       const forward = findMatchingStep(spans, back, backMs) ?? spans.length;
       const isMatched = forward < spans.length;
+      if (!isMatched && wasAheadFromStart(spans, back)) {
+        this.#largestStepBackMs = Math.max(this.#largestStepBackMs, backMs);
+        for (const each of spans.slice(0, back)) each.offsetMs -= backMs;
+        continue;
+      }
       const trustedAtMs = span.clusterMs + span.offsetMs + 2 * backMs + settleMs;
-      const isCorrection = this.#targetMs > trustedAtMs || isAheadOfStore(spans[back - 1] as Span);
-      if (!isMatched && isCorrection) continue;
-      this.needsEarlierStart ||= !isMatched && backMs > skewMsMax;
+      if (!isMatched && (this.#targetMs > trustedAtMs || returnsToStore(spans, back))) continue;
+      if (!isMatched && backMs > skewMsMax) {
+        this.needsEarlierStart = true;
+        this.#suspectPause(span);
+      }
       this.#largestStepBackMs = Math.max(this.#largestStepBackMs, backMs);
       const [earlyMs, lateMs] = boundCorrection(spans, back, forward);
       for (const each of spans.slice(Math.min(back, forward), Math.max(back, forward)))
@@ -117,20 +129,23 @@ export class ClockHistory {
     return spans;
   }
 
+  /** Cluster time omits a pause of the leader, so the entry after a jump may be as late as its upload. */
+  #suspectPause({ revision, storedAtMs }: Span): void {
+    if (storedAtMs > this.#targetMs) this.#jump = { before: 'the jump', revision };
+  }
+
   #findJumpOverTarget(spans: readonly Span[]): void {
     let termStart: Span | null = null;
     for (const [at, span] of spans.entries()) {
       if (span.isNewTerm) termStart = span;
-      const stepMs = getStepMs(spans, at);
+      const stepMs = at === 0 && isAheadOfStore(span) ? Infinity : getStepMs(spans, at);
       const pastMs = span.clusterMs + span.offsetMs - this.#targetMs;
       if (stepMs < stepMsMin || pastMs <= 0 || pastMs > stepMs) continue;
       this.needsEarlierStart ||= termStart === null || stepMs >= faultMsMin;
       if (isAheadOfStore(span)) {
         // The store's clock gives the true times only up to the next outage.
         if (spans.slice(at).some(({ isNewTerm }) => isNewTerm)) this.#jump = 'ahead';
-        // Cluster time omits a pause of the leader, so the entry may be as late as its upload.
-        else if (span.storedAtMs > this.#targetMs)
-          this.#jump = { before: 'the jump', revision: span.revision };
+        else this.#suspectPause(span);
       } else if (termStart?.revision && termStart.clusterMs + span.offsetMs > this.#targetMs) {
         // The clock may have stood still during an outage, but a suspended machine looks the same.
         this.#jump = { before: 'the last restart or election', revision: termStart.revision };
@@ -147,7 +162,18 @@ function dateBySpans(spans: readonly Span[]): DateEntry {
   };
 }
 
-const isAheadOfStore = ({ storedAtMs, wallMs }: Span): boolean => wallMs > storedAtMs + skewMsMax;
+const isAheadOfStore = ({ storedAtMs, wallMs }: ClockReading): boolean =>
+  wallMs > storedAtMs + skewMsMax;
+
+const wasAheadFromStart = (spans: readonly Span[], back: number): boolean =>
+  spans.findIndex((span) => !isAheadOfStore(span)) === back;
+
+/** Returns true if a step back ends a period ahead of the store, and does not overshoot. */
+function returnsToStore(spans: readonly Span[], back: number): boolean {
+  const before = spans.findLast((span, at) => at < back && !isAheadOfStore(span));
+  const overshootMs = (before?.offsetMs ?? -Infinity) - (spans[back] as Span).offsetMs;
+  return before !== spans[back - 1] && overshootMs <= skewMsMax;
+}
 
 function getStepMs(spans: readonly Span[], at: number): number {
   const { offsetMs } = spans[at] as Span;

@@ -13,18 +13,10 @@ import {
   type StoredFullCopy,
 } from './catalogue.ts';
 import { readFullCopy } from './full-copy.ts';
-import { checkReadable } from './marker.ts';
 import { chunkName, logPrefix, parseIncrementName } from './names.ts';
-import {
-  formatWallTime,
-  type RestoreDeps,
-  type RestoredState,
-  type RestoreTarget,
-  restore,
-  TooEarlyError,
-} from './restore.ts';
+import { formatWallTime, type RestoreTarget } from './restore.ts';
 import { isCorrupt } from './seal.ts';
-import { isAhead, readStoreTime, redateFullCopies } from './store-clock.ts';
+import { readStoreTime, redateFullCopies } from './store-clock.ts';
 import { findLatestIncrement } from './stored-end.ts';
 import { listEpochs } from './stored-epochs.ts';
 
@@ -139,112 +131,7 @@ async function readLatestTail(
   return null;
 }
 
-/**
- * Finds a cluster as `findCluster` does and restores the requested state.
- *
- * @throws the errors of `checkReadable`, `findCluster` and `restore`; ERR_BAD_ARGUMENT if the store
- * has no data of the cluster.
- */
-export async function restoreCluster(
-  deps: RestoreDeps,
-  name: string | null,
-  wanted: RestoreTarget,
-): Promise<{ readonly cluster: StoredCluster; readonly restored: RestoredState }> {
-  await checkReadable(deps);
-  const cluster = await requireCluster(deps, name);
-  const epoch = await findEpoch(deps, cluster, wanted);
-  if (epoch === null) throw await clusterNotFoundError(deps, name);
-  const restored = await restoreFromEpoch(deps, cluster, epoch, wanted);
-  if (wanted.kind !== 'time') return { cluster, restored };
-  const earlier = { ...cluster, epochs: cluster.epochs.slice(0, cluster.epochs.indexOf(epoch)) };
-  try {
-    const later = await restoreFromMisdatedEpoch(deps, cluster, epoch, wanted, restored);
-    if (later !== null) {
-      await restored.values.close();
-      return { cluster, restored: later };
-    }
-    return { cluster, restored: await resolveOverlap(deps, earlier, wanted, restored) };
-  } catch (error) {
-    await restored.values.close();
-    throw error;
-  }
-}
-
-/**
- * An epoch that started while the clock was ahead is dated after its own later objects. Returns its
- * state if it had in fact begun by the target, for which `epoch` gave `restored`.
- */
-async function restoreFromMisdatedEpoch(
-  deps: RestoreDeps,
-  { epochs }: StoredCluster,
-  epoch: StoredEpoch,
-  target: RestoreTarget,
-  { isEndOfEpoch, wallMs: endMs }: RestoredState,
-): Promise<RestoredState | null> {
-  const next = epochs.slice(epochs.indexOf(epoch) + 1).find(({ state }) => state === 'begun');
-  if (!isEndOfEpoch || next === undefined) return null;
-  const { lineage } = next.claim;
-  const times = (await listFullCopies(deps.store, lineage)).map(({ wallMs }) => wallMs);
-  for await (const { wallMs } of iterateIncrements(deps.store, lineage))
-    if (times.push(wallMs) >= limits.storePageNames) break;
-  if (!times.some((ms) => ms >= endMs && isAhead(times[0] as number, ms))) return null;
-  const later = await restore(deps, lineage, target, endMs);
-  if (later.wallMs > endMs) return later;
-  await later.values.close();
-  return null;
-}
-
-/**
- * An epoch that started while the clock was behind repeats times of the `earlier` ones. For such a
- * time, this returns the state that is dated closer to it, with a warning.
- */
-async function resolveOverlap(
-  deps: RestoreDeps,
-  earlier: StoredCluster,
-  target: Extract<RestoreTarget, { readonly kind: 'time' }>,
-  restored: RestoredState,
-): Promise<RestoredState> {
-  const epoch = await findEpoch(deps, earlier, target);
-  const endMs = (epoch && (await readTail(deps, epoch)))?.lastWallMs ?? 0;
-  if (epoch === null || !isAhead(endMs, restored.wallMs)) return restored;
-  // An end in the future shows that the earlier epoch had the wrong clock.
-  if (isAhead(endMs, await readStoreTime(deps.store, target.wallMs))) return restored;
-  const rival = await restore(deps, epoch.claim.lineage, target).catch((error: unknown) => {
-    const isPruned = error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT';
-    if (isPruned || isArchived(error) || isCorrupt(error)) return null;
-    throw error;
-  });
-  const overlap = 'two epochs have that time, because a clock was wrong';
-  if (rival === null)
-    return { ...restored, clockWarning: `${overlap}; only the later one can be restored` };
-  // After the earlier epoch's end, the later one may have started at any time.
-  const isCloser = !rival.isEndOfEpoch && rival.wallMs > restored.wallMs;
-  const [chosen, other] = isCloser ? [rival, restored] : [restored, rival];
-  await other.values.close();
-  if (rival.isEndOfEpoch && !isAhead(rival.wallMs, restored.wallMs)) return chosen;
-  const clockWarning = `${overlap}; this is revision ${chosen.state.revision}, and --at ${other.state.revision} selects the other state`;
-  return { ...chosen, clockWarning };
-}
-
-/** Only a state reveals its etcd revision, so that target may turn out to be in an earlier epoch. */
-async function restoreFromEpoch(
-  deps: RestoreDeps,
-  cluster: StoredCluster,
-  epoch: StoredEpoch,
-  wanted: RestoreTarget,
-): Promise<RestoredState> {
-  try {
-    return await restore(deps, epoch.claim.lineage, wanted);
-  } catch (error) {
-    if (wanted.kind !== 'etcdRevision' || !(error instanceof TooEarlyError)) throw error;
-    const epochs = cluster.epochs.slice(0, cluster.epochs.indexOf(epoch));
-    const earlier = await findEpoch(deps, { ...cluster, epochs }, wanted);
-    if (earlier === null) throw error;
-    return restoreFromEpoch(deps, cluster, earlier, wanted);
-  }
-}
-
-async function clusterNotFoundError(
+export async function clusterNotFoundError(
   backupStore: BackupStore,
   name: string | null,
 ): Promise<ClusterError> {
@@ -301,9 +188,10 @@ async function readFirstTime(
 ): Promise<number | null> {
   const log = await firstObject(store.list(`${logPrefix(claim.lineage)}/`));
   const [full] = redateFullCopies(await listFullCopies(store, claim.lineage), storeNowMs);
-  const times = [log && parseIncrementName(log.name), full].flatMap(
-    (position) => position?.wallMs ?? [],
-  );
+  const first = log && parseIncrementName(log.name);
+  // Only a log that precedes the first full copy adds earlier states.
+  const isEarlier = first !== null && first.firstIndex <= (full?.index ?? Infinity);
+  const times = [isEarlier ? first : null, full].flatMap((position) => position?.wallMs ?? []);
   return times.length === 0 ? null : Math.min(...times);
 }
 

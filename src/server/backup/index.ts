@@ -24,7 +24,6 @@ export {
   type NameCache,
   readExtent,
   requireCluster,
-  restoreCluster,
   type StoredCluster,
 } from './clusters.ts';
 export { Copier } from './copier.ts';
@@ -59,6 +58,7 @@ export {
   type ValueSearch,
 } from './repair/find-values.ts';
 export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
+export { restoreCluster } from './restore-cluster.ts';
 export { Spool } from './scratch/spool.ts';
 export type { ScratchValues } from './scratch/values.ts';
 export { seal, unseal } from './seal.ts';

@@ -33,7 +33,7 @@ import { type ProgressListener, readFullCopy, readFullState } from './full-copy.
 import { iterateIncrementsFrom, LogListing } from './log-listing.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
-import { isAhead, readStoreTime, redateFullCopies } from './store-clock.ts';
+import { findDisordered, isAhead, readStoreTime, redateFullCopies } from './store-clock.ts';
 
 /** The state to restore: the latest, the one at a time, or the one at a revision of the tree or of etcd. */
 export type RestoreTarget =
@@ -100,22 +100,31 @@ export async function restore(
   if (fulls[0] !== undefined && startMs !== undefined) fulls[0] = { ...fulls[0], wallMs: startMs };
   const restoreWith = (some: readonly StoredFullCopy[]) => (dating: Dating) =>
     restoreFrom({ ...deps, storeNowMs, startMs, ...dating }, lineage, some, target);
-  const clock = new ClockHistory(target.wallMs);
+  const firstLog = await firstObject(iterateIncrements(deps.store, lineage));
+  const disordered = findDisordered(fulls, firstLog, storeNowMs);
+  const createClock = () => new ClockHistory(target.wallMs, disordered.size > 0);
+  const clock = createClock();
   const result = await restoreByClock(clock, restoreWith(fulls));
-  const index = fulls.findLast((full) => full.wallMs <= target.wallMs)?.index;
-  if (index === undefined || !(index === result.lastEntry.index || clock.needsEarlierStart))
-    return result;
+  let at = fulls.findLastIndex((full) => full.wallMs <= target.wallMs);
+  const isDoubtful = (i: number) => disordered.has(i) || fulls[i]?.wallMs !== stored[i]?.wallMs;
+  const isResult = fulls[at]?.index === result.lastEntry.index;
+  if (at < 0 || !(isResult || clock.needsEarlierStart || isDoubtful(at))) return result;
   // The timestamp of a full copy may come from a wrong clock. That can only be detected by replaying
   // the log from an earlier full copy.
-  const earlierFulls = fulls.filter((full) => full.index < index);
+  for (
+    let dateMs = Infinity;
+    (fulls[at - 1]?.index ?? 0) >= (firstLog?.firstIndex ?? Infinity);
+    at--
+  ) {
+    dateMs = Math.min(dateMs, (fulls[at] as StoredFullCopy).wallMs);
+    if (!isDoubtful(at - 1) && !isAhead((fulls[at - 1] as StoredFullCopy).wallMs, dateMs)) break;
+  }
+  const { index } = fulls[at] as StoredFullCopy;
   try {
     const listing = new LogListing(iterateIncrementsFrom(deps.store, lineage, index));
     await listing.extendBeyond(index);
     if (listing.findContaining(index).length === 0) return result;
-    const replayed = await restoreByClock(
-      new ClockHistory(target.wallMs),
-      restoreWith(earlierFulls),
-    );
+    const replayed = await restoreByClock(createClock(), restoreWith(fulls.slice(0, at)));
     await result.values.close();
     return replayed;
   } catch (error) {
@@ -665,9 +674,9 @@ class LogReplay {
     const wallMs = this.#date(entry, recordedMs, uploadMs);
     if (storeNowMs === Infinity || index === 0 || !isAhead(wallMs, uploadMs)) return wallMs;
     const earliestMs = this.#lastAppliedWallMs + entry.time - this.#state.clusterTime;
-    const hasJumped = isAhead(wallMs, earliestMs) && !isAhead(earliestMs, uploadMs);
+    const hasJumped = isAhead(wallMs, earliestMs) && !isAhead(this.#lastAppliedWallMs, uploadMs);
     if (!hasJumped || this.#candidateAtTargetTime !== null) return wallMs;
-    if (entry.term === term) return earliestMs;
+    if (entry.term === term) return Math.min(earliestMs, uploadMs);
     // Cluster time stops between terms, so the upload gives the better estimate.
     return Math.max(earliestMs, uploadMs - (entries.at(-1) as DatedEntry).entry.time + entry.time);
   }

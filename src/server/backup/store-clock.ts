@@ -2,7 +2,7 @@
 // can be wrong too, so it counts only together with other evidence.
 import { limits } from '../../base/index.ts';
 import type { ObjectStore } from '../../io/interfaces/index.ts';
-import type { StoredFullCopy } from './catalogue.ts';
+import type { StoredFullCopy, StoredIncrement } from './catalogue.ts';
 import type { DateEntry } from './clock-steps.ts';
 
 /** Smaller differences are ordinary between machines, and in a bucket's times of whole seconds. */
@@ -52,6 +52,26 @@ export const redateFullCopies = (
     const isWrong = isAhead(full.wallMs, Math.max(full.storedAtMs, latestMs));
     return isWrong && Number.isFinite(storeNowMs) ? { ...full, wallMs: full.storedAtMs } : full;
   });
+
+/** Returns the positions of the full copies in the retained log that are dated before an earlier object. */
+export function findDisordered(
+  fulls: readonly StoredFullCopy[],
+  firstLog: StoredIncrement | null,
+  storeNowMs: number,
+): Set<number> {
+  const disordered = new Set<number>();
+  if (firstLog === null) return disordered;
+  // A date after the upload or in the future is the wrong one.
+  const getDate = ({ storedAtMs, wallMs }: StoredFullCopy | StoredIncrement) =>
+    isAhead(wallMs, Math.min(storedAtMs, storeNowMs)) ? 0 : wallMs;
+  let latestMs = 0;
+  for (const [at, full] of fulls.entries()) {
+    if (full.index >= firstLog.lastIndex) latestMs = Math.max(latestMs, getDate(firstLog));
+    if (full.index + 1 >= firstLog.firstIndex) latestMs = Math.max(latestMs, getDate(full));
+    if (isAhead(latestMs, full.wallMs)) disordered.add(at);
+  }
+  return disordered;
+}
 
 /** Dates the end of a replay. A copy with the time of a clock that was behind would hide earlier states from a restore by time. */
 export class StateClock {

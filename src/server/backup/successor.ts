@@ -20,7 +20,7 @@ import { storeFullCopy } from './full-copy.ts';
 import { waitForMembers } from './history/grants.ts';
 import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
-import { dateAfter } from './store-clock.ts';
+import { dateAfter, isAhead } from './store-clock.ts';
 import { isStoredEnd } from './stored-end.ts';
 
 /** The node that wants to continue the cluster. */
@@ -253,7 +253,12 @@ async function beginEpoch(
 ): Promise<boolean> {
   // Date the new epoch from now, so that times after the restored state still select the previous
   // epoch.
-  const wallMs = await dateAfter(deps.store, restored.wallMs, nowMs ?? (await deps.store.nowMs()));
+  const isUsable = nowMs !== undefined && !isAhead(restored.wallMs, nowMs);
+  const wallMs = await dateAfter(
+    deps.store,
+    restored.wallMs,
+    isUsable ? nowMs : await deps.store.nowMs(),
+  );
   await storeFullCopy(
     deps,
     lineage,

@@ -12,7 +12,7 @@ import type { EpochAges } from './ages.ts';
 export type RetentionPolicy = { readonly everyMs: number; readonly dailyMs: number };
 
 export type RetentionTimes = {
-  /** The wall time, which decides only the grace periods of recent uploads. */
+  /** The wall time, which can only postpone an expiry. */
   readonly nowMs: number;
   readonly ages: EpochAges;
 };
@@ -48,7 +48,10 @@ export function findRetentionBase(
   times: RetentionTimes,
 ): StoredFullCopy | null {
   if (hasExpired(times.ages.endMs, everyMs)) return null;
-  return listSettled(objects, times).findLast(({ ageMs }) => hasExpired(ageMs, everyMs)) ?? null;
+  // A restore by time cannot start from a copy that a wrong clock dated after its target.
+  const isBase = ({ ageMs, wallMs }: AgedFullCopy) =>
+    hasExpired(ageMs, everyMs) && wallMs <= times.nowMs - everyMs;
+  return listSettled(objects, times).findLast(isBase) ?? null;
 }
 
 /**

@@ -1,0 +1,156 @@
+// Restores a state of a cluster from the epoch that contains it.
+import { ClusterError, limits } from '../../base/index.ts';
+import { isArchived } from './archived.ts';
+import { firstObject, iterateIncrements, listFullCopies, type StoredEpoch } from './catalogue.ts';
+import {
+  clusterNotFoundError,
+  findEpoch,
+  readTail,
+  requireCluster,
+  type StoredCluster,
+} from './clusters.ts';
+import { checkReadable } from './marker.ts';
+import {
+  formatWallTime,
+  type RestoreDeps,
+  type RestoredState,
+  type RestoreTarget,
+  restore,
+  TooEarlyError,
+} from './restore.ts';
+import { isCorrupt } from './seal.ts';
+import { isAhead, readStoreTime } from './store-clock.ts';
+
+/**
+ * Finds a cluster as `findCluster` does and restores the requested state.
+ *
+ * @throws the errors of `checkReadable`, `findCluster` and `restore`; ERR_BAD_ARGUMENT if the store
+ * has no data of the cluster.
+ */
+export async function restoreCluster(
+  deps: RestoreDeps,
+  name: string | null,
+  wanted: RestoreTarget,
+): Promise<{ readonly cluster: StoredCluster; readonly restored: RestoredState }> {
+  await checkReadable(deps);
+  const cluster = await requireCluster(deps, name);
+  const epoch = await findEpoch(deps, cluster, wanted);
+  if (epoch === null) throw await clusterNotFoundError(deps, name);
+  const restored = await restoreFromEpoch(deps, cluster, epoch, wanted);
+  if (wanted.kind !== 'time') return { cluster, restored };
+  const earlier = { ...cluster, epochs: cluster.epochs.slice(0, cluster.epochs.indexOf(epoch)) };
+  try {
+    const later = await restoreFromMisdatedEpoch(deps, cluster, epoch, wanted, restored);
+    if (later !== null) {
+      await restored.values.close();
+      return { cluster, restored: later };
+    }
+    const clockWarning =
+      restored.clockWarning ?? (await warnIfPruned(deps, cluster, epoch, restored));
+    const checked = await resolveOverlap(deps, earlier, wanted, { ...restored, clockWarning });
+    return { cluster, restored: checked };
+  } catch (error) {
+    await restored.values.close();
+    throw error;
+  }
+}
+
+const findNextEpoch = ({ epochs }: StoredCluster, epoch: StoredEpoch): StoredEpoch | undefined =>
+  epochs.slice(epochs.indexOf(epoch) + 1).find(({ state }) => state === 'begun');
+
+/** An earlier epoch loses its whole log, so that each of its daily copies looks like its end. */
+async function warnIfPruned(
+  deps: RestoreDeps,
+  cluster: StoredCluster,
+  epoch: StoredEpoch,
+  { isEndOfEpoch, lastEntry, state, wallMs }: RestoredState,
+): Promise<string | null> {
+  const next = findNextEpoch(cluster, epoch);
+  if (!isEndOfEpoch || next === undefined) return null;
+  if (await firstObject(iterateIncrements(deps.store, epoch.claim.lineage))) return null;
+  const endIndex = Math.max(next.claim.index, (await readTail(deps, epoch))?.lastIndex ?? 0);
+  if (endIndex <= lastEntry.index) return null;
+  return `only one state is kept for that day: using revision ${state.revision} from ${formatWallTime(wallMs)}, which may lack later writes`;
+}
+
+/**
+ * An epoch that started while the clock was ahead is dated after its own later objects. Returns its
+ * state if it had in fact begun by the target, for which `epoch` gave `restored`.
+ */
+async function restoreFromMisdatedEpoch(
+  deps: RestoreDeps,
+  cluster: StoredCluster,
+  epoch: StoredEpoch,
+  target: RestoreTarget,
+  { isEndOfEpoch, wallMs: endMs }: RestoredState,
+): Promise<RestoredState | null> {
+  const next = findNextEpoch(cluster, epoch);
+  if (!isEndOfEpoch || next === undefined) return null;
+  const { lineage } = next.claim;
+  const times = (await listFullCopies(deps.store, lineage)).map(({ wallMs }) => wallMs);
+  for await (const { wallMs } of iterateIncrements(deps.store, lineage))
+    if (times.push(wallMs) >= limits.storePageNames) break;
+  if (!times.some((ms) => ms >= endMs && isAhead(times[0] as number, ms))) return null;
+  const later = await restore(deps, lineage, target, endMs);
+  if (later.wallMs > endMs) return later;
+  await later.values.close();
+  return null;
+}
+
+/**
+ * An epoch that started while the clock was behind repeats times of the `earlier` ones. For such a
+ * time, this returns the state that is dated closer to it, with a warning.
+ */
+async function resolveOverlap(
+  deps: RestoreDeps,
+  earlier: StoredCluster,
+  target: Extract<RestoreTarget, { readonly kind: 'time' }>,
+  restored: RestoredState,
+): Promise<RestoredState> {
+  const epoch = await findEpoch(deps, earlier, target);
+  if (epoch === null) return restored;
+  const { lineage } = epoch.claim;
+  // The clock may already have been behind at the earlier epoch's end.
+  const times = [
+    (await readTail(deps, epoch))?.lastWallMs ?? 0,
+    (await firstObject(iterateIncrements(deps.store, lineage)))?.wallMs ?? 0,
+    ...(await listFullCopies(deps.store, lineage)).map(({ wallMs }) => wallMs),
+  ].filter((ms) => isAhead(ms, restored.wallMs));
+  if (times.length === 0) return restored;
+  // A time in the future shows that the earlier epoch had the wrong clock.
+  const storeNowMs = await readStoreTime(deps.store, target.wallMs);
+  if (times.every((ms) => isAhead(ms, storeNowMs))) return restored;
+  const rival = await restore(deps, lineage, target).catch((error: unknown) => {
+    const isPruned = error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT';
+    if (isPruned || isArchived(error) || isCorrupt(error)) return null;
+    throw error;
+  });
+  const overlap = 'two epochs have that time, because a clock was wrong';
+  if (rival === null)
+    return { ...restored, clockWarning: `${overlap}; only the later one can be restored` };
+  // After the earlier epoch's end, the later one may have started at any time.
+  const isCloser = !rival.isEndOfEpoch && rival.wallMs > restored.wallMs;
+  const [chosen, other] = isCloser ? [rival, restored] : [restored, rival];
+  await other.values.close();
+  if (rival.isEndOfEpoch && !isAhead(rival.wallMs, restored.wallMs)) return chosen;
+  const clockWarning = `${overlap}; this is revision ${chosen.state.revision}, and --at ${other.state.revision} selects the other state`;
+  return { ...chosen, clockWarning };
+}
+
+/** Only a state reveals its etcd revision, so that target may turn out to be in an earlier epoch. */
+async function restoreFromEpoch(
+  deps: RestoreDeps,
+  cluster: StoredCluster,
+  epoch: StoredEpoch,
+  wanted: RestoreTarget,
+): Promise<RestoredState> {
+  try {
+    return await restore(deps, epoch.claim.lineage, wanted);
+  } catch (error) {
+    if (wanted.kind !== 'etcdRevision' || !(error instanceof TooEarlyError)) throw error;
+    const epochs = cluster.epochs.slice(0, cluster.epochs.indexOf(epoch));
+    const earlier = await findEpoch(deps, { ...cluster, epochs }, wanted);
+    if (earlier === null) throw error;
+    return restoreFromEpoch(deps, cluster, earlier, wanted);
+  }
+}

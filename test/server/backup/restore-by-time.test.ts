@@ -1,0 +1,114 @@
+// @slow
+// Restores by time from a store that maintenance has merged, copied and pruned during a clock fault.
+import { expect, test } from 'vitest';
+import { restoreCluster } from '../../../src/server/backup/index.ts';
+import { withHistory } from './clock-fixture.ts';
+import { dayMs, hourMs } from './fixture.ts';
+
+async function createHistory(kind) {
+  const history = await withHistory(2, { hasOwnStoreClock: kind === 'bucket' });
+  const { backupStore, clock, fakeCluster, maintain, moments, withClock } = history;
+  const trueFromMs = fakeCluster.wallFrom;
+  /** Records the current state shortly after a fault. Only `moments` with a correct clock remain. */
+  const withFault = async (days, during) => {
+    const { length } = moments;
+    await withClock(days, during);
+    moments.length = length;
+    await maintain(0.01);
+    moments.push({ wallMs: trueFromMs + clock.now(), revision: fakeCluster.state.revision });
+    await maintain(0.01);
+  };
+  const read = async ({ wallMs }) => {
+    const result = restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'time', wallMs });
+    result.catch(() => {});
+    await clock.quiet();
+    const { clockWarning, state } = (await result).restored;
+    return { revision: state.revision, clockWarning };
+  };
+  const listRecent = () => moments.filter((it) => it.wallMs > trueFromMs + clock.now() - 7 * dayMs);
+  return { ...history, listRecent, read, withFault };
+}
+
+const faults = {
+  'behind for 2 days': ({ withFault, work }) => withFault(-21, () => work(50)).then(() => work(30)),
+  'ahead for 2 days, and no write follows': ({ maintain, withFault, work }) =>
+    withFault(21, () => work(50)).then(() => maintain(30)),
+  'ahead for 2 days, and its dates have since passed': ({ withFault, work }) =>
+    withFault(5, () => work(50)).then(() => work(7 * 24)),
+  'ahead during a restore': ({ replaceCluster, withFault, work, write }) =>
+    withFault(21, () => replaceCluster().then(() => write(2))).then(() => work(5)),
+  'behind before and during a restore': ({ maintain, replaceCluster, withFault, write }) =>
+    withFault(-21, () => write(1).then(() => replaceCluster())).then(() => maintain(3)),
+  'behind for 2 days that end with a restore': ({ maintain, replaceCluster, withFault, work }) =>
+    withFault(-21, () => work(50).then(() => replaceCluster())).then(() => maintain(3)),
+  'behind just after a restore': async ({ maintain, replaceCluster, withFault, write }) => {
+    await replaceCluster();
+    await withFault(-21, () => write(2));
+    await maintain(3);
+  },
+};
+
+test.each(
+  Object.keys(faults).flatMap((fault) => ['directory', 'bucket'].map((kind) => [fault, kind])),
+)('a clock that is %s spoils no other time in a %s', async (fault, kind) => {
+  const history = await createHistory(kind);
+  await faults[fault](history);
+  for (const moment of history.listRecent())
+    expect((await history.read(moment)).revision).toBe(moment.revision);
+});
+
+const ambiguities = {
+  'a pause precedes a step back': [
+    'bucket',
+    async ({ clock, fakeCluster, moments, withFault, write }) => {
+      const [last] = await write(1);
+      await clock.advance(hourMs);
+      fakeCluster.pausedMs += hourMs;
+      moments.push({ ...last, wallMs: last.wallMs + hourMs / 2 });
+      await withFault(-21, () => write(2));
+    },
+  ],
+  'a restore and later writes have a clock that is ahead': [
+    'bucket',
+    ({ replaceCluster, withFault, write }) =>
+      withFault(21, () => replaceCluster().then(() => write(3))),
+  ],
+  'a step back follows a jump ahead': [
+    'directory',
+    async ({ withFault, work, write }) => {
+      await withFault(21, () => write(1));
+      await withFault(-10, () => work(30));
+    },
+  ],
+};
+
+test.each(Object.keys(ambiguities))(
+  'a restore selects the true state or warns if %s, and no write follows the correction',
+  async (name) => {
+    const [kind, fault] = ambiguities[name];
+    const history = await createHistory(kind);
+    await fault(history);
+    await history.maintain(30);
+    for (const moment of history.listRecent()) {
+      const { clockWarning, revision } = await history.read(moment);
+      expect(clockWarning ?? revision).toBeOneOf([moment.revision, expect.any(String)]);
+    }
+  },
+);
+
+test('a restore warns if an earlier epoch has only a daily copy for the time', async () => {
+  const { moments, read, replaceCluster, work } = await createHistory('directory');
+  await work(40);
+  const [early, late] = [moments[11], moments.at(-1)];
+  await replaceCluster();
+  for (const moment of [early, late])
+    expect(await read(moment)).toEqual({ revision: moment.revision, clockWarning: null });
+  await work(10 * 24);
+  for (const moment of [early, late]) {
+    const { clockWarning, revision } = await read(moment);
+    expect(revision).toBeLessThan(moment.revision);
+    expect(clockWarning).toContain(
+      `only one state is kept for that day: using revision ${revision}`,
+    );
+  }
+});
