@@ -5,6 +5,7 @@ import { firstObject, iterateIncrements, listFullCopies, type StoredEpoch } from
 import {
   clusterNotFoundError,
   findEpoch,
+  readFullCopyRevision,
   readTail,
   requireCluster,
   type StoredCluster,
@@ -39,14 +40,22 @@ export async function restoreCluster(
   const restored = await restoreFromEpoch(deps, cluster, epoch, wanted);
   if (wanted.kind !== 'time') return { cluster, restored };
   const earlier = { ...cluster, epochs: cluster.epochs.slice(0, cluster.epochs.indexOf(epoch)) };
+  const next = cluster.epochs
+    .slice(earlier.epochs.length + 1)
+    .find(({ state }) => state === 'begun');
   try {
-    const later = await restoreFromMisdatedEpoch(deps, cluster, epoch, wanted, restored);
-    if (later !== null) {
-      await restored.values.close();
-      return { cluster, restored: later };
+    let { clockWarning } = restored;
+    if (restored.isEndOfEpoch && next !== undefined) {
+      const later = await restoreFromMisdatedEpoch(deps, next, wanted, restored);
+      if (later !== null) {
+        await restored.values.close();
+        return { cluster, restored: later };
+      }
+      clockWarning =
+        (await warnIfInFuture(deps, next, wanted.wallMs)) ??
+        (await warnIfPruned(deps, epoch, next, restored)) ??
+        clockWarning;
     }
-    const clockWarning =
-      restored.clockWarning ?? (await warnIfPruned(deps, cluster, epoch, restored));
     const checked = await resolveOverlap(deps, earlier, wanted, { ...restored, clockWarning });
     return { cluster, restored: checked };
   } catch (error) {
@@ -55,18 +64,26 @@ export async function restoreCluster(
   }
 }
 
-const findNextEpoch = ({ epochs }: StoredCluster, epoch: StoredEpoch): StoredEpoch | undefined =>
-  epochs.slice(epochs.indexOf(epoch) + 1).find(({ state }) => state === 'begun');
+/** Without a write after the clock's correction, nothing shows when such an epoch really started. */
+async function warnIfInFuture(
+  deps: RestoreDeps,
+  next: StoredEpoch,
+  targetMs: number,
+): Promise<string | null> {
+  const fulls = await listFullCopies(deps.store, next.claim.lineage);
+  const startMs = Math.min(fulls[0]?.wallMs ?? 0, fulls[0]?.storedAtMs ?? 0);
+  if (!isAhead(startMs, await readStoreTime(deps.store, targetMs))) return null;
+  const revision = await readFullCopyRevision(deps, fulls, true);
+  return `the next epoch started while the clock was ahead, possibly before this time; for its first state use --at ${revision}`;
+}
 
 /** An earlier epoch loses its whole log, so that each of its daily copies looks like its end. */
 async function warnIfPruned(
   deps: RestoreDeps,
-  cluster: StoredCluster,
   epoch: StoredEpoch,
-  { isEndOfEpoch, lastEntry, state, wallMs }: RestoredState,
+  next: StoredEpoch,
+  { lastEntry, state, wallMs }: RestoredState,
 ): Promise<string | null> {
-  const next = findNextEpoch(cluster, epoch);
-  if (!isEndOfEpoch || next === undefined) return null;
   if (await firstObject(iterateIncrements(deps.store, epoch.claim.lineage))) return null;
   const endIndex = Math.max(next.claim.index, (await readTail(deps, epoch))?.lastIndex ?? 0);
   if (endIndex <= lastEntry.index) return null;
@@ -75,17 +92,14 @@ async function warnIfPruned(
 
 /**
  * An epoch that started while the clock was ahead is dated after its own later objects. Returns its
- * state if it had in fact begun by the target, for which `epoch` gave `restored`.
+ * state if it had in fact begun by the target, for which the previous epoch gave its last state.
  */
 async function restoreFromMisdatedEpoch(
   deps: RestoreDeps,
-  cluster: StoredCluster,
-  epoch: StoredEpoch,
+  next: StoredEpoch,
   target: RestoreTarget,
-  { isEndOfEpoch, wallMs: endMs }: RestoredState,
+  { wallMs: endMs }: RestoredState,
 ): Promise<RestoredState | null> {
-  const next = findNextEpoch(cluster, epoch);
-  if (!isEndOfEpoch || next === undefined) return null;
   const { lineage } = next.claim;
   const times = (await listFullCopies(deps.store, lineage)).map(({ wallMs }) => wallMs);
   for await (const { wallMs } of iterateIncrements(deps.store, lineage))

@@ -73,6 +73,10 @@ const ambiguities = {
     ({ replaceCluster, withFault, write }) =>
       withFault(21, () => replaceCluster().then(() => write(3))),
   ],
+  'a restore has a clock that is ahead': [
+    'directory',
+    ({ replaceCluster, withFault }) => withFault(21, replaceCluster),
+  ],
   'a step back follows a jump ahead': [
     'directory',
     async ({ withFault, work, write }) => {
