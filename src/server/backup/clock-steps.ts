@@ -62,6 +62,7 @@ export class ClockHistory {
       const untilMs = clusterMs + Math.min(stepMs, this.#searchMsMax) + settleMs;
       this.#undecidedUntilMs = Math.max(this.#undecidedUntilMs, untilMs);
     }
+    // The step forward may precede the replay.
     if (last === undefined && isAheadOfStore(reading))
       this.#undecidedUntilMs = clusterMs + faultMsMin + settleMs;
     if (last?.offsetMs === offsetMs && !isNewTerm) last.lastClusterMs = clusterMs;
@@ -95,7 +96,7 @@ export class ClockHistory {
       return `the clock was set back by ${seconds} s, so this time is ambiguous: using revision ${chosen}; for the other candidate use --at ${other}`;
     const jump = this.#jump;
     if (jump === 'ahead')
-      return `the clock was ahead after a restart or election, so revision ${chosen} may lack writes from before this time; check the later revisions with --at REVISION`;
+      return `the clock was ahead of the store's after a restart or election, so revision ${chosen} may be from another time; check the revisions around it with --at REVISION`;
     if (jump === null || jump.revision >= chosen) return null;
     return `the clock jumped over this time, so it is ambiguous: using revision ${chosen}; for the state before ${jump.before} use --at ${jump.revision}`;
   }

@@ -26,14 +26,20 @@ import {
   type StoredFullCopy,
   type StoredIncrement,
 } from './catalogue.ts';
-import { ClockHistory, type DateEntry } from './clock-steps.ts';
+import { ClockHistory, type DateEntry, skewMsMax } from './clock-steps.ts';
 import { type DatedEntry, dateEntries, getLastWriteMs } from './clocks.ts';
 import { type EntryIdentity, hashEntry, identifyEntryAt, isSameEntry, noHash } from './entries.ts';
 import { type ProgressListener, readFullCopy, readFullState } from './full-copy.ts';
 import { iterateIncrementsFrom, LogListing } from './log-listing.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
-import { findDisordered, isAhead, readStoreTime, redateFullCopies } from './store-clock.ts';
+import {
+  findDisordered,
+  findFirstSuspect,
+  isAhead,
+  readStoreTime,
+  redateFullCopies,
+} from './store-clock.ts';
 
 /** The state to restore: the latest, the one at a time, or the one at a revision of the tree or of etcd. */
 export type RestoreTarget =
@@ -105,20 +111,13 @@ export async function restore(
   const createClock = () => new ClockHistory(target.wallMs, disordered.size > 0);
   const clock = createClock();
   const result = await restoreByClock(clock, restoreWith(fulls));
-  let at = fulls.findLastIndex((full) => full.wallMs <= target.wallMs);
-  const isDoubtful = (i: number) => disordered.has(i) || fulls[i]?.wallMs !== stored[i]?.wallMs;
-  const isResult = fulls[at]?.index === result.lastEntry.index;
-  if (at < 0 || !(isResult || clock.needsEarlierStart || isDoubtful(at))) return result;
+  const start = fulls.findLastIndex((full) => full.wallMs <= target.wallMs);
+  const isDoubtful = (at: number) => disordered.has(at) || fulls[at]?.wallMs !== stored[at]?.wallMs;
+  const isResult = fulls[start]?.index === result.lastEntry.index;
+  if (start < 0 || !(isResult || clock.needsEarlierStart || isDoubtful(start))) return result;
   // The timestamp of a full copy may come from a wrong clock. That can only be detected by replaying
   // the log from an earlier full copy.
-  for (
-    let dateMs = Infinity;
-    (fulls[at - 1]?.index ?? 0) >= (firstLog?.firstIndex ?? Infinity);
-    at--
-  ) {
-    dateMs = Math.min(dateMs, (fulls[at] as StoredFullCopy).wallMs);
-    if (!isDoubtful(at - 1) && !isAhead((fulls[at - 1] as StoredFullCopy).wallMs, dateMs)) break;
-  }
+  const at = findFirstSuspect(fulls.slice(0, start + 1), firstLog, isDoubtful);
   const { index } = fulls[at] as StoredFullCopy;
   try {
     const listing = new LogListing(iterateIncrementsFrom(deps.store, lineage, index));
@@ -672,11 +671,11 @@ class LogReplay {
     // A directory's timestamps may come from the same wrong clock.
     const uploadMs = Math.min(storedAtMs, storeNowMs);
     const wallMs = this.#date(entry, recordedMs, uploadMs);
-    if (storeNowMs === Infinity || index === 0 || !isAhead(wallMs, uploadMs)) return wallMs;
+    if (storeNowMs === Infinity || index === 0 || wallMs <= uploadMs + skewMsMax) return wallMs;
     const earliestMs = this.#lastAppliedWallMs + entry.time - this.#state.clusterTime;
-    const hasJumped = isAhead(wallMs, earliestMs) && !isAhead(this.#lastAppliedWallMs, uploadMs);
+    const hasJumped = isAhead(wallMs, earliestMs) && !isAhead(earliestMs, uploadMs);
     if (!hasJumped || this.#candidateAtTargetTime !== null) return wallMs;
-    if (entry.term === term) return Math.min(earliestMs, uploadMs);
+    if (entry.term === term) return earliestMs;
     // Cluster time stops between terms, so the upload gives the better estimate.
     return Math.max(earliestMs, uploadMs - (entries.at(-1) as DatedEntry).entry.time + entry.time);
   }

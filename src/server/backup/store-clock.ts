@@ -73,7 +73,26 @@ export function findDisordered(
   return disordered;
 }
 
-/** Dates the end of a replay. A copy with the time of a clock that was behind would hide earlier states from a restore by time. */
+/**
+ * Returns the position of the first full copy that a replay must pass to check the date of the last.
+ * That includes the copies before it that are doubtful or dated later, as far as the log reaches.
+ */
+export function findFirstSuspect(
+  fulls: readonly StoredFullCopy[],
+  firstLog: StoredIncrement | null,
+  isDoubtful: (at: number) => boolean,
+): number {
+  let dateMs = Infinity;
+  for (let at = fulls.length - 1; at > 0; at--) {
+    const [previous, full] = [fulls[at - 1] as StoredFullCopy, fulls[at] as StoredFullCopy];
+    dateMs = Math.min(dateMs, full.wallMs);
+    const isSuspect = isDoubtful(at - 1) || isAhead(previous.wallMs, dateMs);
+    if (!isSuspect || previous.index < (firstLog?.firstIndex ?? Infinity)) return at;
+  }
+  return 0;
+}
+
+/** Dates the end of a replay. A copy that is dated too early would hide the states before it. */
 export class StateClock {
   readonly #storeNowMs: number;
   readonly #offsets = new Set<number>();

@@ -12,6 +12,7 @@ import type { TreeState } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { EpochClaim } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, readEpochState, type StoredEpoch } from './catalogue.ts';
+import { skewMsMax } from './clock-steps.ts';
 import { readFullCopyRevision, readTail, type StoredCluster } from './clusters.ts';
 import { noHash } from './entries.ts';
 import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
@@ -20,7 +21,7 @@ import { storeFullCopy } from './full-copy.ts';
 import { waitForMembers } from './history/grants.ts';
 import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
-import { dateAfter, isAhead } from './store-clock.ts';
+import { dateAfter } from './store-clock.ts';
 import { isStoredEnd } from './stored-end.ts';
 
 /** The node that wants to continue the cluster. */
@@ -253,7 +254,7 @@ async function beginEpoch(
 ): Promise<boolean> {
   // Date the new epoch from now, so that times after the restored state still select the previous
   // epoch.
-  const isUsable = nowMs !== undefined && !isAhead(restored.wallMs, nowMs);
+  const isUsable = nowMs !== undefined && nowMs >= restored.wallMs - skewMsMax;
   const wallMs = await dateAfter(
     deps.store,
     restored.wallMs,

@@ -445,6 +445,22 @@ test('a restore to a time in a pause names both states if the clock returns ahea
     expect(await at({ wallMs })).toEqual({ revision, clockWarning: null });
 });
 
+test.each([15_000, 300_000])(
+  "a store's clock that is %i ms behind changes no time after an outage",
+  async (behindMs) => {
+    const { at, clock, fakeCluster, store, write } = await createClockFixture();
+    const before = await write(2);
+    await clock.advance(hourMs);
+    fakeCluster.pausedMs += hourMs;
+    fakeCluster.term++;
+    const after = await write(4);
+    await clock.advance(hourMs);
+    for (const object of store.objects.values()) object.storedMs -= behindMs;
+    for (const { revision, wallMs } of [...before, ...after])
+      expect(await at({ wallMs })).toEqual({ revision, clockWarning: null });
+  },
+);
+
 test("a store's clock that is behind changes no restore by time", async () => {
   const { at, stepClock, write } = await createClockFixture({ hasOwnStoreClock: true });
   await stepClock(dayMs);
