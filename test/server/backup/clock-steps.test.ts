@@ -483,3 +483,15 @@ test('a restore while both clocks are behind does not hide the earlier epoch', a
   const { clockWarning, state } = (await read).restored;
   expect([state.revision, clockWarning]).toEqual([revision, expect.stringContaining('two epochs')]);
 });
+
+test("a restore on a machine that is 40 s behind ignores a store's clock that is ahead", async () => {
+  const { backupStore, beginEpoch, one, restored, store, write } = await createClockFixture();
+  await write(1);
+  await one.stop();
+  const found = await restored();
+  const { nowMs } = store;
+  store.nowMs = async () => (await nowMs()) + 2 * hourMs;
+  const claimant = { epochId: 'E', isForced: true, wallMs: found.wallMs - 40_000 };
+  await beginEpoch(await findCluster(backupStore, 'prod'), claimant, found, firstFrom(found.state));
+  expect(fullCopyNames(store)).toEqual([expect.stringContaining(`-00${found.wallMs}-`)]);
+});
