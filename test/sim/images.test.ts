@@ -30,6 +30,11 @@ test.each([
     /partition at A1: a:1>c:1.*machines start from the images/s,
   ],
   [
+    'a follower notices that a rollback has given the store to the other cluster',
+    1385879654,
+    /A1 error backup failed[^\n]*diverged.*the store returns.*B1 error backup failed[^\n]*diverged/s,
+  ],
+  [
     'a restore names the true state if the clock jumped during a pause',
     1960743359,
     /A1 pause.*clocks of A1.*A1 resume/s,

@@ -350,10 +350,13 @@ export class Copier {
       this.#backlog.recordCommitted(committed.index);
       await this.#peerCopiers.dropStaleAndProbeSharedStore(store);
       // The peers' reports come first, because a listing costs as much as an upload.
-      if (!this.#adoptPeerProgress() && !this.#backlog.isEmpty)
+      const hasActivePeer = this.#adoptPeerProgress();
+      if (!hasActivePeer && !this.#backlog.isEmpty)
         this.#backlog.recordStored(await log.listLastIndex());
       if (this.#isActive) return 0;
-      if (!this.#isOverdue) return limits.backupStandbyPollMs;
+      // A rollback of the store can give it to the other cluster, under an equal note.
+      const isUnconfirmed = !hasActivePeer && log.history.conflict?.kind === 'stored';
+      if (!this.#isOverdue && !isUnconfirmed) return limits.backupStandbyPollMs;
       const behindMs = this.#backlog.oldestEntryAgeMs;
       logger.info({ behindMs }, 'no other node is copying; this node takes over the backup');
     }

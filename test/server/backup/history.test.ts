@@ -228,8 +228,11 @@ test.each(['entries', 'a full copy'])(
 );
 
 test('a standby copier of the stored cluster reports its side, and returns to standby', async () => {
-  const { clock, original, copy, busy, startCopier } = await withImage();
+  const { clock, original, copy, busy, first, startCopier } = await withImage();
   const standby = startCopier(original, { leads: false }, { address: 'b:1' });
+  await first.stop();
+  const onReport = ({ progress }) => progress && standby.onPeerProgress(progress);
+  startCopier(original, {}, { onReport });
   await busy(1);
   startCopier(copy);
   await busy(60);
