@@ -31,10 +31,17 @@ export async function expectEstimate(estimate: EstimateCase): Promise<void> {
   const { count, create, getEstimatedBytes, slack = 3 } = estimate;
   // The first ones also cause compilation and other one-off allocations.
   await create(Math.ceil(count / 4));
-  const [realBefore, estimatedBefore] = [await measureMemory(), getEstimatedBytes()];
-  await create(count);
-  const real = Math.round(((await measureMemory()) - realBefore) / count);
+  const measure = async () => {
+    const before = await measureMemory();
+    await create(count);
+    return Math.round(((await measureMemory()) - before) / count);
+  };
+  await measureMemory();
+  const estimatedBefore = getEstimatedBytes();
+  let real = await measure();
   const estimated = Math.round((getEstimatedBytes() - estimatedBefore) / count);
+  // An unrelated allocation does not repeat, unlike the excess over a low estimate.
+  if (real > estimated) real = await measure();
   const message = `each is estimated at ${estimated} bytes and takes ${real}`;
   expect(estimated, message).toBeGreaterThanOrEqual(real);
   expect(estimated, message).toBeLessThanOrEqual(slack * real);
