@@ -130,11 +130,12 @@ test('a maintenance process verifies the backup and stores a full copy', async (
     tls: null,
   };
   const proof = { atMs: null, tookMs: null, failedMs: null, trouble: null };
-  const turn = { mayWork: true, isCopying: true, proof };
+  const turn = { mayWork: true, isCopying: true, proof, latestCopyAgeMs: 0 };
   const { signal } = new AbortController();
   const done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
   expect(done).toEqual({
     isDeletionDenied: false,
+    latestCopy: expect.stringContaining('/full/'),
     atMs: expect.any(Number),
     tookMs: expect.any(Number),
     failedMs: null,
