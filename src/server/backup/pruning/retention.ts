@@ -12,7 +12,7 @@ import type { EpochAges } from './ages.ts';
 export type RetentionPolicy = { readonly everyMs: number; readonly dailyMs: number };
 
 export type RetentionTimes = {
-  /** The wall time, which can only postpone an expiry. */
+  /** The wall time. It may be wrong, so a full copy expires only if `ages` agrees. */
   readonly nowMs: number;
   readonly ages: EpochAges;
 };
@@ -33,7 +33,7 @@ const listSettled = ({ fullCopies }: EpochObjects, { ages, nowMs }: RetentionTim
 const hasExpired = (ageMs: number, keepMs: number): boolean =>
   ageMs >= keepMs + limits.backupGraceMs;
 
-/** Dates that are closer than the ages prove that a clock was wrong, and so prove no common day. */
+/** If two dates are closer together than the ages, a clock was wrong, so the days may differ. */
 const isSameDay = (full: AgedFullCopy, next: AgedFullCopy): boolean =>
   Math.ceil(full.wallMs / dayMs) === Math.ceil(next.wallMs / dayMs) &&
   next.wallMs - full.wallMs > full.ageMs - next.ageMs - skewMsMax;
