@@ -13,6 +13,7 @@ export const readNotes = (): string[] =>
 /** A part of each note that concerns an operator's work or a node's resources, but no program. */
 export const operatorNotes: readonly string[] = [
   'From its 33rd start on one data directory',
+  'Backup states can [stay longer',
   'Each upload to the backup needs a second PUT',
   "moves when its machine's address changes",
   'whose install script pnpm must allow or deny',
