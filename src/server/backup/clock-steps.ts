@@ -14,12 +14,13 @@ const settleMs = 600_000;
 /** The clocks of two machines may differ by this much on an ordinary day. */
 export const skewMsMax = 600_000;
 
+/** A time by a node's clock, and the time of the upload by the store's. */
+export type DatedObject = { readonly wallMs: number; readonly storedAtMs: number };
+
 /** An entry that is about to be applied. */
-export type ClockReading = {
+export type ClockReading = DatedObject & {
   readonly index: number;
   readonly clusterMs: number;
-  readonly wallMs: number;
-  readonly storedAtMs: number;
   readonly isNewTerm: boolean;
   /** The revision before the entry. */
   readonly revision: number;
@@ -163,7 +164,7 @@ function dateBySpans(spans: readonly Span[]): DateEntry {
   };
 }
 
-const isAheadOfStore = ({ storedAtMs, wallMs }: ClockReading): boolean =>
+export const isAheadOfStore = ({ storedAtMs, wallMs }: DatedObject): boolean =>
   wallMs > storedAtMs + skewMsMax;
 
 const wasAheadFromStart = (spans: readonly Span[], back: number): boolean =>

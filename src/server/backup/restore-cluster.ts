@@ -2,6 +2,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import { isArchived } from './archived.ts';
 import { firstObject, iterateIncrements, listFullCopies, type StoredEpoch } from './catalogue.ts';
+import { type DatedObject, isAheadOfStore, skewMsMax } from './clock-steps.ts';
 import {
   clusterNotFoundError,
   findEpoch,
@@ -10,6 +11,7 @@ import {
   requireCluster,
   type StoredCluster,
 } from './clusters.ts';
+import { iterateIncrementsFrom } from './log-listing.ts';
 import { checkReadable } from './marker.ts';
 import {
   formatWallTime,
@@ -21,6 +23,9 @@ import {
 } from './restore.ts';
 import { isCorrupt } from './seal.ts';
 import { isAhead, readStoreTime } from './store-clock.ts';
+
+/** A date that is further before the target comes from a clock that was weeks behind. */
+const plausibleMsMax = 7 * 86_400_000;
 
 /**
  * Finds a cluster as `findCluster` does and restores the requested state.
@@ -56,12 +61,60 @@ export async function restoreCluster(
         (await warnIfPruned(deps, epoch, next, restored)) ??
         clockWarning;
     }
+    const { index } = restored.lastEntry;
+    const isContradicted = async () =>
+      (await wasClaimedAfter(deps, earlier, epoch, index, wanted.wallMs)) ||
+      (await hasEarlierDates(deps, epoch, index, wanted.wallMs)) ||
+      (next !== undefined && (await hasEarlierDates(deps, next, 0, wanted.wallMs)));
+    if (clockWarning === null && (await isContradicted()))
+      clockWarning = `a clock seems to have been wrong near this time, so revision ${restored.state.revision} may be from another time; check the revisions around it with --at REVISION`;
     const checked = await resolveOverlap(deps, earlier, wanted, { ...restored, clockWarning });
     return { cluster, restored: checked };
   } catch (error) {
     await restored.values.close();
     throw error;
   }
+}
+
+/** Lists an epoch's full copies after `index`, and then up to a page of its increments. */
+async function listObjectsAfter(
+  { store }: RestoreDeps,
+  { claim }: StoredEpoch,
+  index: number,
+): Promise<DatedObject[]> {
+  const fulls = await listFullCopies(store, claim.lineage);
+  const objects: DatedObject[] = fulls.filter((full) => full.index > index);
+  for await (const log of iterateIncrementsFrom(store, claim.lineage, index))
+    if (log.lastIndex > index && objects.push(log) >= limits.storePageNames) break;
+  return objects;
+}
+
+/** Returns true if a node's clock or the store's dates an entry after `index` before the target. */
+async function hasEarlierDates(
+  deps: RestoreDeps,
+  epoch: StoredEpoch,
+  index: number,
+  targetMs: number,
+): Promise<boolean> {
+  return (await listObjectsAfter(deps, epoch, index))
+    .map((object) => (isAheadOfStore(object) ? object.storedAtMs : object.wallMs))
+    .some((ms) => isAhead(targetMs, ms) && ms > targetMs - plausibleMsMax);
+}
+
+/** Returns true if the store's clock shows that the epoch of entry `index` started after the target. */
+async function wasClaimedAfter(
+  { store }: RestoreDeps,
+  earlier: StoredCluster,
+  { claim, storedAtMs }: StoredEpoch,
+  index: number,
+  targetMs: number,
+): Promise<boolean> {
+  // In a store that was copied, every object has the time of the copy.
+  if (storedAtMs <= targetMs || earlier.epochs.every((it) => it.storedAtMs > targetMs))
+    return false;
+  const [first] = await listFullCopies(store, claim.lineage);
+  // The first state of `new-epoch` may have the date of the survivor's last write.
+  return first !== undefined && first.index < index && first.wallMs + skewMsMax < storedAtMs;
 }
 
 /** Without a write after the clock's correction, nothing shows when such an epoch really started. */
@@ -100,12 +153,9 @@ async function restoreFromMisdatedEpoch(
   target: RestoreTarget,
   { wallMs: endMs }: RestoredState,
 ): Promise<RestoredState | null> {
-  const { lineage } = next.claim;
-  const times = (await listFullCopies(deps.store, lineage)).map(({ wallMs }) => wallMs);
-  for await (const { wallMs } of iterateIncrements(deps.store, lineage))
-    if (times.push(wallMs) >= limits.storePageNames) break;
+  const times = (await listObjectsAfter(deps, next, 0)).map(({ wallMs }) => wallMs);
   if (!times.some((ms) => ms >= endMs && isAhead(times[0] as number, ms))) return null;
-  const later = await restore(deps, lineage, target, endMs);
+  const later = await restore(deps, next.claim.lineage, target, endMs);
   if (later.wallMs > endMs) return later;
   await later.values.close();
   return null;

@@ -25,8 +25,9 @@ async function createHistory(kind) {
     const { clockWarning, state } = (await result).restored;
     return { revision: state.revision, clockWarning };
   };
-  const listRecent = () => moments.filter((it) => it.wallMs > trueFromMs + clock.now() - 7 * dayMs);
-  return { ...history, listRecent, read, withFault };
+  const now = () => trueFromMs + clock.now();
+  const listRecent = () => moments.filter((it) => it.wallMs > now() - 7 * dayMs);
+  return { ...history, listRecent, now, read, withFault };
 }
 
 const faults = {
@@ -97,6 +98,77 @@ test.each(Object.keys(ambiguities))(
       const { clockWarning, revision } = await history.read(moment);
       expect(clockWarning ?? revision).toBeOneOf([moment.revision, expect.any(String)]);
     }
+  },
+);
+
+const contradictions = {
+  'the store received a later write before it': [
+    'bucket',
+    ({ withFault, work }) => withFault(0.5, () => work(50)),
+  ],
+  'a write after the correction is dated before it': [
+    'directory',
+    ({ withFault, work }) => withFault(0.5, () => work(50)).then(() => work(1)),
+  ],
+  'the next epoch has a write that is dated before it': [
+    'directory',
+    async ({ replaceCluster, withFault, work, write }) => {
+      await withFault(0.5, () => write(1).then(() => replaceCluster()));
+      await work(1);
+    },
+  ],
+  'the store received the epoch after it': [
+    'bucket',
+    ({ replaceCluster, withFault, write }) =>
+      withFault(-0.1, () => replaceCluster().then(() => write(1))),
+    'before',
+  ],
+};
+
+test.each(Object.keys(contradictions))(
+  'a restore warns of a time near an error of hours if %s',
+  async (name) => {
+    const [kind, fault, side = 'after'] = contradictions[name];
+    const history = await createHistory(kind);
+    const before = history.now() - 60_000;
+    await fault(history);
+    await history.maintain(0.01);
+    const after = history.now();
+    await history.maintain(30);
+    const wallMs = { after, before }[side];
+    expect((await history.read({ wallMs })).clockWarning).toMatch(
+      /^a clock seems to have been wrong/,
+    );
+  },
+);
+
+test('a clock that was weeks behind causes no warning for the days before', async () => {
+  const { moments, read, withFault, work } = await createHistory('directory');
+  await withFault(-21, () => work(9));
+  expect(await read(moments[1])).toEqual({ revision: moments[1].revision, clockWarning: null });
+});
+
+test('a restore does not warn if only the first state of an epoch is dated before its claim', async () => {
+  const { maintain, now, read, replaceCluster, withFault, work } = await createHistory('bucket');
+  await maintain(3);
+  const wallMs = now() - hourMs;
+  await withFault(-0.1, () => replaceCluster());
+  await work(1);
+  expect((await read({ wallMs })).clockWarning).toBeNull();
+});
+
+test.each(['directory', 'bucket', 'copied bucket'])(
+  'a restore from a %s with correct clocks does not warn',
+  async (kind) => {
+    const history = await createHistory(kind.replace('copied ', ''));
+    await history.restart(hourMs);
+    await history.work(9);
+    await history.replaceCluster();
+    await history.work(30);
+    if (kind === 'copied bucket')
+      for (const object of history.store.objects.values()) object.storedMs = history.now();
+    for (const { revision, wallMs } of history.moments)
+      expect(await history.read({ wallMs })).toEqual({ revision, clockWarning: null });
   },
 );
 
