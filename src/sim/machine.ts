@@ -345,6 +345,8 @@ export class Machine {
     if (this.#process !== process) return;
     const { world, onExit, onViolation } = this.#deps;
     world.trace(() => `${this.name} exit ${error instanceof Error ? error.message : ''}`);
+    // The action that fails may first have applied entries.
+    this.reportStateChanges();
     this.#endProcess('reset');
     this.disk.onProcessEnded();
     if (
