@@ -77,9 +77,10 @@ export class HistoryChecker {
   /** Returns `null` if a restored state is one that a site had at the simulated time `atMs`. */
   findTimeError({ state, isEndOfEpoch }: RestoredState, atMs: number): string | null {
     const what = `a restore to ${atMs.toFixed(0)} ms`;
-    const [last] = listWrites(state).at(-1) ?? [];
-    if (last !== undefined && this.#getWrittenAtMs(last) > atMs + timeErrorMsMax)
-      return `${what} has ${last} from ${this.#getWrittenAtMs(last)} ms`;
+    const [last = ''] = listWrites(state).at(-1) ?? [];
+    // A leader dates a write on arrival, even if it then waits for a quorum.
+    const [lastMs = 0] = this.#sites.flatMap((site) => site.requestedAtMsByPath.get(last) ?? []);
+    if (lastMs > atMs + timeErrorMsMax) return `${what} has ${last} from ${lastMs} ms`;
     const isCurrent = (later: readonly string[] | null): boolean =>
       later?.every((path) => this.#getWrittenAtMs(path) > atMs - timeErrorMsMax) ?? false;
     if (isEndOfEpoch || this.#sites.some((site) => isCurrent(this.#findLaterWrites(site, state))))

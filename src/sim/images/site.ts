@@ -52,6 +52,7 @@ export class Site {
   latestState: TreeState | null = null;
   /** The latest report of each machine's copier. */
   readonly reports = new Map<Machine, CopyReport>();
+  readonly requestedAtMsByPath = new Map<string, number>();
   readonly wallClockErrorsMs = new Map<Machine, number>();
   /** True while clients write and take keys. */
   isBusy = false;
@@ -137,6 +138,7 @@ export class Site {
   /** Creates a file whose name no other site uses. Returns false if the cluster does not confirm it. */
   write(): Promise<boolean> {
     const path = `${writtenDirectory}/${this.name}${this.#clientCount}`;
+    this.requestedAtMsByPath.set(path, this.#deps.world.nowMs);
     return this.#withClient((client) => client.set(path, 'x', -1));
   }
 
