@@ -58,7 +58,7 @@ export async function restoreCluster(
       }
       clockWarning =
         (await warnIfInFuture(deps, next, wanted.wallMs)) ??
-        (await warnIfPruned(deps, epoch, next, restored)) ??
+        (await warnIfCutShort(deps, epoch, next, restored)) ??
         clockWarning;
     }
     const { index } = restored.lastEntry;
@@ -130,17 +130,20 @@ async function warnIfInFuture(
   return `the next epoch started while the clock was ahead, possibly before this time; for its first state use --at ${revision}`;
 }
 
-/** An earlier epoch loses its whole log, so that each of its daily copies looks like its end. */
-async function warnIfPruned(
+/** An earlier epoch seems to end early after a rollback of the store, or once only its daily copies remain. */
+async function warnIfCutShort(
   deps: RestoreDeps,
   epoch: StoredEpoch,
   next: StoredEpoch,
   { lastEntry, state, wallMs }: RestoredState,
 ): Promise<string | null> {
+  const last = `revision ${state.revision} from ${formatWallTime(wallMs)}, which may lack later writes`;
+  if (next.claim.index === 0)
+    return `the store does not show where this epoch ended: using ${last}`;
   if (await firstObject(iterateIncrements(deps.store, epoch.claim.lineage))) return null;
   const endIndex = Math.max(next.claim.index, (await readTail(deps, epoch))?.lastIndex ?? 0);
   if (endIndex <= lastEntry.index) return null;
-  return `only one state is kept for that day: using revision ${state.revision} from ${formatWallTime(wallMs)}, which may lack later writes`;
+  return `only one state is kept for that day: using ${last}`;
 }
 
 /**

@@ -188,3 +188,16 @@ test('a restore warns if an earlier epoch has only a daily copy for the time', a
     );
   }
 });
+
+test('a restore warns if a rollback of the store has cut off an earlier epoch', async () => {
+  const { read, replaceCluster, store, work, write } = await createHistory('directory');
+  const kept = new Set(store.objects.keys());
+  const [, lost] = await write(4);
+  await replaceCluster();
+  for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
+  await write(60);
+  await work(1);
+  const { clockWarning, revision } = await read(lost);
+  expect(revision).toBeLessThan(lost.revision);
+  expect(clockWarning).toContain(`where this epoch ended: using revision ${revision}`);
+});
