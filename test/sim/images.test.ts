@@ -30,9 +30,9 @@ test.each([
     /partition at A1: a:1>c:1.*machines start from the images/s,
   ],
   [
-    'a follower notices that a rollback has given the store to the other cluster',
+    'a rollback does not give the store to the cluster that has lost it',
     1385879654,
-    /A1 error backup failed[^\n]*diverged.*the store returns.*B1 error backup failed[^\n]*diverged/s,
+    /A1 error backup failed[^\n]*diverged.*the store returns.*A is the real cluster, and diverged/s,
   ],
   [
     'a restore names the true state if the clock jumped during a pause',

@@ -329,8 +329,9 @@ export class Copier {
   }
 
   #compareAgainAfterNewFork(): void {
+    // After a rollback, the store may also have refused the epoch that it once accepted.
     if (this.#log?.history.takeNewFork())
-      this.#apply({ kind: 'endDoubted' }, { kind: 'activated' });
+      this.#apply({ kind: 'endDoubted' }, { kind: 'storeDoubted' }, { kind: 'activated' });
   }
 
   async #onFork(error: ForkError): Promise<void> {
@@ -484,6 +485,7 @@ export class Copier {
     this.#apply({ kind: 'endDoubted' }, { kind: 'storeDoubted' });
     const about = { node: this.#node, lineage, clusterName, holdsClaims };
     this.#log = new EpochLog({ ...this.#deps, ...about }, refusal);
+    if (known?.refusal === null) this.#log.history.inheritFork(known.history);
     return this.#log;
   }
 

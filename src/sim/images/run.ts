@@ -447,7 +447,7 @@ export class ImageRun extends Simulation {
     for (let trueCount = 0; ; ) {
       await sleep(this.world, storedWithinMs);
       if (mayHaveErasedFork) this.#acceptErasedFork();
-      const statuses = await this.#findTrueStatuses();
+      const statuses = await this.#findTrueStatuses(mayHaveErasedFork);
       const error = findFalseStatus(statuses);
       trueCount = error === null ? trueCount + 1 : 0;
       if (trueCount === 2) return statuses;
@@ -464,7 +464,7 @@ export class ImageRun extends Simulation {
     this.#counts.conflictsExcused = Number(hasNote);
   }
 
-  async #findTrueStatuses(): Promise<Statuses> {
+  async #findTrueStatuses(mayHaveErasedFork: boolean): Promise<Statuses> {
     const statuses = new Map<Site, Status>();
     const storedByCluster = new Map<ClusterId, TreeState>();
     for (const site of this.#runningSites) {
@@ -476,7 +476,13 @@ export class ImageRun extends Simulation {
         storedByCluster.get(site.clusterId) ??
         (await this.#checker.restore(site.store, site, { kind: 'newest' })).state;
       storedByCluster.set(site.clusterId, stored);
-      statuses.set(site, this.#checker.judge(site, stored));
+      const status = this.#checker.judge(site, stored);
+      // A cluster remembers another history that a rollback has since erased.
+      const remembersFork =
+        mayHaveErasedFork &&
+        status !== 'superseded' &&
+        [...site.reports.values()].some(({ conflict }) => conflict?.kind === 'diverged');
+      statuses.set(site, remembersFork ? 'diverged' : status);
     }
     for (const [site, status] of statuses)
       if (status === 'diverged') this.#forkedClusterId = site.clusterId;

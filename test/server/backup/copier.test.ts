@@ -203,7 +203,7 @@ test('stops at a forked history and explains how to recover', async () => {
   const { reports } = copier();
   await clock.advance(1000);
   expect(reports.at(-1).trouble).toMatch(
-    /have diverged.*`doozerd new-epoch --backup memory --force --yes DIR`.*`doozerd restore DIR --from memory --cluster C{16} --replace`/,
+    /have diverged.*`doozerd new-epoch --backup memory --force --yes DIR`.*`doozerd restore DIR --from memory --cluster C{16} --replace --force`/,
   );
 });
 

@@ -4,6 +4,7 @@ import { limits } from '../../../src/base/index.ts';
 import { keySpaceFile } from '../../../src/core/paths/index.ts';
 import { newestVersion, parseKeySpace } from '../../../src/core/tree/index.ts';
 import { decodeEntry } from '../../../src/protocol/index.ts';
+import { recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { claimAfter } from '../../../src/server/backup/history/grants.ts';
 import {
   addNote,
@@ -244,5 +245,19 @@ test('an epoch is refused if a rollback of the store erases its claim and the ob
       if (name.includes('/epochs/00000002/')) store.objects.delete(name);
   });
   const copy = await startEpoch(fakeCluster.index);
+  expect(copy.report().conflict).toMatchObject({ kind: 'diverged' });
+});
+
+test('a copier notices that its epoch was refused after a rollback had erased the acceptance', async () => {
+  const { backupStore, clock, fakeCluster, running, startEpoch, store } = await withProduction();
+  await running.stop();
+  const copy = await startEpoch(fakeCluster.index);
+  expect(copy.report()).toMatchObject({ state: 'copying', conflict: null });
+  const { lineage } = copy.report().progress;
+  for (const name of store.objects.keys())
+    if (name.endsWith('/00000002/outcome')) store.objects.delete(name);
+  await recordEpochOutcome(backupStore, lineage, false);
+  await addNote(backupStore, 'fork', { ...lineage, epoch: 3, clusterName: 'prod', address: '' });
+  await clock.advance(10_000);
   expect(copy.report().conflict).toMatchObject({ kind: 'diverged' });
 });

@@ -186,6 +186,64 @@ test.each(['/epochs/', '/claim'])(
   },
 );
 
+test.each(['rolled back', 'emptied'])(
+  'the cluster that has lost keeps its conflict if the store is %s',
+  async (how) => {
+    const { clock, copy, first, store, busy, note, startCopier } = await withImage();
+    const isKept = (name) => how === 'rolled back' || name === 'doozer-backup';
+    const kept = new Set([...store.objects.keys()].filter(isKept));
+    await busy(1);
+    await first.stop();
+    copy.set('/staging');
+    const second = startCopier(copy);
+    await clock.advance(5000);
+    for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
+    for (let i = 0; i < 120; i++) {
+      await clock.advance(1000);
+      expect(sideOf(second)).toBe('diverged');
+    }
+    expect(await note()).toBe('fork');
+  },
+);
+
+test('a member ends its conflict if another has continued the log after a rollback', async () => {
+  const { clock, copy, first, store, busy, expectRestores, startCopier } = await withImage();
+  const kept = new Set(store.objects.keys());
+  await busy(1);
+  await first.stop();
+  for (let i = 0; i < 20; i++) copy.set('/staging');
+  const follower = startCopier(copy, { leads: false }, { address: 'b:1' });
+  await clock.advance(30_000);
+  expect(sideOf(follower)).toBe('diverged');
+  for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
+  const onReport = ({ progress }) => progress && follower.onPeerProgress(progress);
+  const restarted = startCopier(copy, {}, { onReport });
+  await clock.advance(120_000);
+  expect(sideOf(follower)).toBe(sideOf(restarted));
+  await expectRestores(copy);
+});
+
+test('a follower notices that a rollback has given the store to the other cluster', async () => {
+  const { clock, original, copy, first, store, busy, startCopier } = await withImage();
+  const kept = new Set(store.objects.keys());
+  await first.stop();
+  const follower = startCopier(original, { leads: false }, { address: 'b:1' });
+  const onReport = ({ progress }) => progress && follower.onPeerProgress(progress);
+  const leader = startCopier(original, {}, { onReport });
+  await busy(1);
+  for (let i = 0; i < 20; i++) copy.set('/staging');
+  const loser = startCopier(copy);
+  await busy(60);
+  await clock.advance(1000);
+  expect([sideOf(follower), follower.report().state]).toEqual(['stored', 'standby']);
+  await Promise.all([leader.stop(), loser.stop()]);
+  for (const name of store.objects.keys())
+    if (!kept.has(name) && !name.includes('/epochs/')) store.objects.delete(name);
+  startCopier(copy);
+  await clock.advance(60_000);
+  expect(sideOf(follower)).toBe('diverged');
+});
+
 test('an upload during a rollback of the store leaves no object that would block the restore of a copy', async () => {
   const { busy, clock, copy, first, store, expectRestores, startCopier } = await withImage();
   const earlier = new Set(store.objects.keys());

@@ -41,7 +41,7 @@ export function describeConflict(
   }
   return {
     kind,
-    cause: `${store.name} has another history than this cluster, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${keysRefused}`,
-    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterId)}\` with an empty DIR; ${restart}`,
+    cause: `${store.name} has received another history than this cluster's, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${keysRefused}`,
+    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, stop the other cluster too, and run \`${restoreCommand(backupStore, clusterId)} --force\` with an empty DIR; ${restart}`,
   };
 }

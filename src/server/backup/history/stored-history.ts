@@ -26,10 +26,10 @@ export type StoredHistoryDeps = BackupStore & {
 export class StoredHistory {
   readonly #deps: StoredHistoryDeps;
   readonly settledEpochs: SettledEpochs;
-  /** Set while the stored log is known to be another cluster's. */
+  /** Set once another history is known. Its keys stay issued, even if the store loses that history. */
   #fork: ForkError | null = null;
-  /** A stored log that reaches this index is not compared again, because later entries may be equal by chance. */
-  #forkIndex = Number.POSITIVE_INFINITY;
+  /** True if another member has been uploading since the fork was last found. */
+  #isPeerUploading = false;
   /** True once the stored log is known to be this cluster's, until there is a new note. */
   #isOwn = false;
   #knownNote: OpenNote | null = null;
@@ -63,12 +63,17 @@ export class StoredHistory {
 
   markAsDiverged(fork: ForkError): void {
     this.#fork = fork;
-    this.#forkIndex = fork.position.index;
+    this.#isPeerUploading = false;
   }
 
-  /** Another member is uploading, so the other history may have been removed from the store. */
+  /** Keeps the fork of `earlier` after the store has lost the whole epoch. */
+  inheritFork(earlier: StoredHistory): void {
+    this.#fork ??= earlier.#fork;
+  }
+
+  /** A member that has not seen the fork may have continued the log, and all must report the same. */
   onPeerUpload(): void {
-    this.#forkIndex = Number.POSITIVE_INFINITY;
+    this.#isPeerUploading = true;
   }
 
   markAsOwn(): void {
@@ -120,7 +125,7 @@ export class StoredHistory {
     verifiedIndex: number,
     signal: AbortSignal,
   ): Promise<boolean> {
-    if (this.#fork !== null && end.lastEntry.index >= this.#forkIndex) throw this.#fork;
+    if (this.#fork !== null && !this.#isPeerUploading) throw this.#fork;
     const comparison = await new LogComparer(this.#deps.node, signal).compareEnd(nodeState, end);
     if (comparison === 'same') return true;
     if (this.#fork !== null) throw this.#fork;
