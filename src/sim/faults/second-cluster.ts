@@ -11,14 +11,17 @@ import { Violation } from '../witness.ts';
 /** Long enough for a restart of the new machines and two attempts to restore. */
 const silenceMs = 2 * restoreWaitMs + 5000;
 
-/** Returns true if the store records an objection, and the claim in question was abandoned. */
+/** Returns true if the store records an objection. A member may die before it abandons the claim. */
 export async function wasObjectedTo(
   { world }: SimCluster,
   { memoryStore }: SimStore,
+  requiresOutcome: boolean,
 ): Promise<boolean> {
   const check = async (): Promise<boolean> => {
     const [cluster] = await listClusters({ store: memoryStore, key: null });
-    if (cluster?.epochs.at(-1)?.state !== 'given up') return false;
+    if (cluster === undefined) return false;
+    const state = cluster.epochs.at(-1)?.state;
+    if (state !== 'given up' && (requiresOutcome || state !== 'claimed')) return false;
     for await (const { name } of memoryStore.list(`${cluster.clusterId}/epochs/`)) {
       if (name.endsWith('/objection')) return true;
     }

@@ -381,14 +381,15 @@ export class TotalLoss {
         );
       }
       if (mode === 'inSight' && !this.#wasBootstrappedAfresh) await this.#checkSuperseded();
-    } else if (mode === 'inSight' && (await wasObjectedTo(this.#cluster, this.#store))) {
+    } else if (mode === 'inSight' && (await wasObjectedTo(this.#cluster, this.#store, true))) {
       const isRestored = (): boolean => this.#restoreChecker.firstRestoredState !== null;
       await checkObjectionIsFinal(this.#cluster, this.#store, isRestored);
     }
     for (const machine of survivors) machine.killPermanently();
     // The requests of the survivors may still reach the store.
     await sleep(world, storeLatencyMsMax);
-    if (await wasObjectedTo(this.#cluster, this.#store)) replaceObjectedMachines(this.#cluster);
+    if (await wasObjectedTo(this.#cluster, this.#store, false))
+      replaceObjectedMachines(this.#cluster);
   }
 
   async #awaitRestore(net: SimNet): Promise<void> {
