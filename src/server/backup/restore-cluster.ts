@@ -2,7 +2,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import { isArchived } from './archived.ts';
 import { firstObject, iterateIncrements, listFullCopies, type StoredEpoch } from './catalogue.ts';
-import { type DatedObject, isAheadOfStore, skewMsMax } from './clock-steps.ts';
+import { type DatedObject, isAheadOfStore } from './clock-steps.ts';
 import {
   clusterNotFoundError,
   findEpoch,
@@ -61,10 +61,8 @@ export async function restoreCluster(
         (await warnIfCutShort(deps, epoch, next, restored)) ??
         clockWarning;
     }
-    const { index } = restored.lastEntry;
     const isContradicted = async () =>
-      (await wasClaimedAfter(deps, earlier, epoch, index, wanted.wallMs)) ||
-      (await hasEarlierDates(deps, epoch, index, wanted.wallMs)) ||
+      (await hasEarlierDates(deps, epoch, restored.lastEntry.index, wanted.wallMs)) ||
       (next !== undefined && (await hasEarlierDates(deps, next, 0, wanted.wallMs)));
     if (clockWarning === null && (await isContradicted()))
       clockWarning = `a clock seems to have been wrong near this time, so revision ${restored.state.revision} may be from another time; check the revisions around it with --at REVISION`;
@@ -99,22 +97,6 @@ async function hasEarlierDates(
   return (await listObjectsAfter(deps, epoch, index))
     .map((object) => (isAheadOfStore(object) ? object.storedAtMs : object.wallMs))
     .some((ms) => isAhead(targetMs, ms) && ms > targetMs - plausibleMsMax);
-}
-
-/** Returns true if the store's clock shows that the epoch of entry `index` started after the target. */
-async function wasClaimedAfter(
-  { store }: RestoreDeps,
-  earlier: StoredCluster,
-  { claim, storedAtMs }: StoredEpoch,
-  index: number,
-  targetMs: number,
-): Promise<boolean> {
-  // In a store that was copied, every object has the time of the copy.
-  if (storedAtMs <= targetMs || earlier.epochs.every((it) => it.storedAtMs > targetMs))
-    return false;
-  const [first] = await listFullCopies(store, claim.lineage);
-  // The first state of `new-epoch` may have the date of the survivor's last write.
-  return first !== undefined && first.index < index && first.wallMs + skewMsMax < storedAtMs;
 }
 
 /** Without a write after the clock's correction, nothing shows when such an epoch really started. */

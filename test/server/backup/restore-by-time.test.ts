@@ -117,25 +117,17 @@ const contradictions = {
       await work(1);
     },
   ],
-  'the store received the epoch after it': [
-    'bucket',
-    ({ replaceCluster, withFault, write }) =>
-      withFault(-0.1, () => replaceCluster().then(() => write(1))),
-    'before',
-  ],
 };
 
 test.each(Object.keys(contradictions))(
   'a restore warns of a time near an error of hours if %s',
   async (name) => {
-    const [kind, fault, side = 'after'] = contradictions[name];
+    const [kind, fault] = contradictions[name];
     const history = await createHistory(kind);
-    const before = history.now() - 60_000;
     await fault(history);
     await history.maintain(0.01);
-    const after = history.now();
+    const wallMs = history.now();
     await history.maintain(30);
-    const wallMs = { after, before }[side];
     expect((await history.read({ wallMs })).clockWarning).toMatch(
       /^a clock seems to have been wrong/,
     );
@@ -148,15 +140,6 @@ test('a clock that was weeks behind causes no warning for the days before', asyn
   expect(await read(moments[1])).toEqual({ revision: moments[1].revision, clockWarning: null });
 });
 
-test('a restore does not warn if only the first state of an epoch is dated before its claim', async () => {
-  const { maintain, now, read, replaceCluster, withFault, work } = await createHistory('bucket');
-  await maintain(3);
-  const wallMs = now() - hourMs;
-  await withFault(-0.1, () => replaceCluster());
-  await work(1);
-  expect((await read({ wallMs })).clockWarning).toBeNull();
-});
-
 test.each(['directory', 'bucket', 'copied bucket'])(
   'a restore from a %s with correct clocks does not warn',
   async (kind) => {
@@ -165,8 +148,10 @@ test.each(['directory', 'bucket', 'copied bucket'])(
     await history.work(9);
     await history.replaceCluster();
     await history.work(30);
+    // A nightly copy of a store gives each object the time of the next midnight.
     if (kind === 'copied bucket')
-      for (const object of history.store.objects.values()) object.storedMs = history.now();
+      for (const object of history.store.objects.values())
+        object.storedMs = Math.ceil(object.storedMs / dayMs) * dayMs;
     for (const { revision, wallMs } of history.moments)
       expect(await history.read({ wallMs })).toEqual({ revision, clockWarning: null });
   },
