@@ -135,10 +135,14 @@ export async function clusterNotFoundError(
   backupStore: BackupStore,
   name: string | null,
 ): Promise<ClusterError> {
-  const others = (await listClusters(backupStore)).map(
-    ({ clusterName, clusterId }) =>
-      `${clusterName || 'a cluster whose name is unreadable'} (${clusterId})`,
-  );
+  const others = (await listClusters(backupStore))
+    .filter(
+      ({ clusterName, clusterId }) => name !== null && ![clusterName, clusterId].includes(name),
+    )
+    .map(
+      ({ clusterName, clusterId }) =>
+        `${clusterName || 'a cluster whose name is unreadable'} (${clusterId})`,
+    );
   const { store } = backupStore;
   const what = name === null ? 'nothing' : `nothing for cluster "${name}"`;
   const hint =

@@ -423,6 +423,10 @@ export class Copier {
     this.#isLeader = leads;
     const atMs = this.#deps.clock.now();
     const known = this.#log !== null && sameLineage(this.#log.lineage, lineage) ? this.#log : null;
+    const { phase } = this.#state;
+    // The successor's writes and keys remain, even if a rollback of the store erases its epoch.
+    if (known !== null && phase.kind === 'superseded')
+      throw new ClusterError('ERR_STORE_REFUSED', phase.successor.why);
     const ageMs = atMs - (this.#state.storeCheckedAtMs ?? Number.NEGATIVE_INFINITY);
     if (known !== null && ageMs < limits.backupStoreCheckMs) return known;
     const isUnchanged = known !== null && (await this.#passesRoutineCheck(known));

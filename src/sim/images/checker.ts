@@ -141,3 +141,9 @@ function toStatus(report: CopyReport): Status {
   if (!isWorking || trouble !== null || behindMs > 2 * storedWithinMs) return 'behind';
   return conflict?.kind ?? 'healthy';
 }
+
+/** A cluster remembers a successor or another history that a rollback of the store has since erased. */
+export function findRememberedStatus({ reports }: Site): Status | null {
+  const statuses = [...reports.values()].map(toStatus);
+  return (['superseded', 'diverged'] as const).find((it) => statuses.includes(it)) ?? null;
+}

@@ -12,7 +12,13 @@ import { SimStore, storeLatencyMsMax } from '../store.ts';
 import { createTally } from '../tally.ts';
 import { sleep, until } from '../until.ts';
 import { Violation } from '../witness.ts';
-import { findFalseStatus, HistoryChecker, type Status, storedWithinMs } from './checker.ts';
+import {
+  findFalseStatus,
+  findRememberedStatus,
+  HistoryChecker,
+  type Status,
+  storedWithinMs,
+} from './checker.ts';
 import { runNewEpoch, writeNote } from './commands.ts';
 import { countedForms, type Images, Site, type SiteDeps } from './site.ts';
 
@@ -477,12 +483,8 @@ export class ImageRun extends Simulation {
         (await this.#checker.restore(site.store, site, { kind: 'newest' })).state;
       storedByCluster.set(site.clusterId, stored);
       const status = this.#checker.judge(site, stored);
-      // A cluster remembers another history that a rollback has since erased.
-      const remembersFork =
-        mayHaveErasedFork &&
-        status !== 'superseded' &&
-        [...site.reports.values()].some(({ conflict }) => conflict?.kind === 'diverged');
-      statuses.set(site, remembersFork ? 'diverged' : status);
+      const mayRemember = mayHaveErasedFork && status !== 'superseded';
+      statuses.set(site, (mayRemember ? findRememberedStatus(site) : null) ?? status);
     }
     for (const [site, status] of statuses)
       if (status === 'diverged') this.#forkedClusterId = site.clusterId;

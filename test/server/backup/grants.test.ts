@@ -12,6 +12,7 @@ import {
   findEpoch,
   findOpenNote,
   readKnownEpochs,
+  restoreCluster,
 } from '../../../src/server/backup/index.ts';
 import { FakeLogCluster } from './fake-log-cluster.ts';
 import { createBackupFixture } from './fixture.ts';
@@ -260,4 +261,24 @@ test('a copier notices that its epoch was refused after a rollback had erased th
   await addNote(backupStore, 'fork', { ...lineage, epoch: 3, clusterName: 'prod', address: '' });
   await clock.advance(10_000);
   expect(copy.report().conflict).toMatchObject({ kind: 'diverged' });
+});
+
+test('a cluster stays superseded if a rollback of the store erases its successor', async () => {
+  const { clock, fakeCluster, newEpoch, running, store } = await withProduction();
+  const kept = new Set(store.objects.keys());
+  await newEpoch(fakeCluster.clone(), { isForced: true });
+  expect(running.report().successor).toMatchObject({ epoch: 2 });
+  for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
+  await clock.advance(120_000);
+  expect(running.report()).toMatchObject({ state: 'stopped', successor: { epoch: 2 } });
+});
+
+test('a restore does not offer a cluster of which the store has no data', async () => {
+  const { backupStore, clock, running, store } = await withProduction();
+  await running.stop();
+  for (const name of store.objects.keys())
+    if (/\/(log|full)\//.test(name)) store.objects.delete(name);
+  await expect(
+    restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'newest' }),
+  ).rejects.toThrow('memory contains nothing for cluster "prod"; start the nodes with --backup');
 });
