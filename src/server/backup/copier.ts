@@ -424,18 +424,23 @@ export class Copier {
     const atMs = this.#deps.clock.now();
     const known = this.#log !== null && sameLineage(this.#log.lineage, lineage) ? this.#log : null;
     const { phase } = this.#state;
-    // The successor's writes and keys remain, even if a rollback of the store erases its epoch.
-    if (known !== null && phase.kind === 'superseded')
-      throw new ClusterError('ERR_STORE_REFUSED', phase.successor.why);
+    const earlier = known !== null && phase.kind === 'superseded' ? phase.successor : null;
     const ageMs = atMs - (this.#state.storeCheckedAtMs ?? Number.NEGATIVE_INFINITY);
     if (known !== null && ageMs < limits.backupStoreCheckMs) return known;
-    const isUnchanged = known !== null && (await this.#passesRoutineCheck(known));
+    const isUnchanged =
+      known !== null && (earlier !== null || (await this.#passesRoutineCheck(known)));
     const log = isUnchanged ? known : await this.#registerEpoch(nodeState, known);
     // While the copier is copying, its takeover watch searches for a successor.
     const isWatched = this.#state.storeCheckedAtMs !== null && this.#end !== null;
     const successor = isWatched
       ? null
-      : await describeSuccessor(this.#deps, clusterName, lineage, log.history.settledEpochs);
+      : await describeSuccessor(
+          this.#deps,
+          clusterName,
+          lineage,
+          log.history.settledEpochs,
+          earlier,
+        );
     if (successor !== null) {
       this.#apply({ kind: 'successorFound', successor });
       throw new ClusterError('ERR_STORE_REFUSED', successor.why);

@@ -94,6 +94,7 @@ export async function findSuccessor(
   backupStore: SuccessorSearchDeps,
   { clusterId }: Lineage,
   past: SettledEpochs,
+  mayObject = true,
 ): Promise<EpochClaim | null> {
   let epoch = past.throughEpoch + 1;
   let successor: EpochClaim | null = null;
@@ -106,7 +107,8 @@ export async function findSuccessor(
       if (found === null) return successor;
       const { claim } = found;
       // Once a successor cluster is found, any later claims are left for that cluster to decide.
-      const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
+      const isOpen =
+        mayObject && successor === null && found.state === 'claimed' && !claim.isForced;
       const state = isOpen ? await objectTo(backupStore, claim) : found.state;
       if (state === 'begun') successor = claim;
       if (state === 'given up' && epoch === past.throughEpoch + 1) {
@@ -141,14 +143,23 @@ async function readEpoch(backupStore: BackupStore, clusterId: ClusterId, epoch: 
   return claim && { claim, state: await readEpochState(backupStore, claim.lineage) };
 }
 
-/** Like `findSuccessor`, with an explanation for the operator. */
+/**
+ * Like `findSuccessor`, with an explanation for the operator.
+ *
+ * @param known  an earlier result. Its writes and keys remain, even if the store loses its epoch.
+ */
 export async function describeSuccessor(
   backupStore: SuccessorSearchDeps,
   clusterName: string,
   lineage: Lineage,
   past: SettledEpochs = { throughEpoch: lineage.epoch, openNote: null },
+  known: CopyReport['successor'] = null,
 ): Promise<CopyReport['successor']> {
-  const successor = await findSuccessor(backupStore, lineage, past);
+  const successor = await findSuccessor(backupStore, lineage, past, known === null);
+  if (known !== null && (successor?.lineage.epoch ?? 0) < known.epoch) {
+    const why = `cluster "${clusterName}" has a successor, started at ${known.address}, which the store has lost; start the successor, so that it is stored again; only if it is lost too, stop all nodes of this cluster, run \`doozerd new-epoch --copy --yes DIR\`, and give the nodes a new --backup`;
+    return { ...known, why };
+  }
   if (successor === null) return null;
   const { address } = successor;
   const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${forceEpochCommand(backupStore)}`;

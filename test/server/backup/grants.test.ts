@@ -264,13 +264,26 @@ test('a copier notices that its epoch was refused after a rollback had erased th
 });
 
 test('a cluster stays superseded if a rollback of the store erases its successor', async () => {
-  const { clock, fakeCluster, newEpoch, running, store } = await withProduction();
+  const { clock, fakeCluster, newEpoch, running, startEpoch, store } = await withProduction();
   const kept = new Set(store.objects.keys());
   await newEpoch(fakeCluster.clone(), { isForced: true });
   expect(running.report().successor).toMatchObject({ epoch: 2 });
   for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
   await clock.advance(120_000);
   expect(running.report()).toMatchObject({ state: 'stopped', successor: { epoch: 2 } });
+  expect(running.report().successor.why).toMatch(/the store has lost.*new-epoch --copy/);
+  // The successor registers again without an objection.
+  expect((await startEpoch(fakeCluster.index)).report()).toMatchObject({ state: 'copying' });
+  await clock.advance(limits.backupRetryMsMax);
+  expect(running.report().successor.why).toContain('--force');
+});
+
+test('a superseded cluster names its latest successor', async () => {
+  const { clock, fakeCluster, newEpoch, running } = await withProduction();
+  await newEpoch(fakeCluster.clone(), { isForced: true });
+  await newEpoch(fakeCluster.clone(), { isForced: true });
+  await clock.advance(limits.backupRetryMsMax);
+  expect(running.report().successor).toMatchObject({ epoch: 3 });
 });
 
 test('a restore does not offer a cluster of which the store has no data', async () => {
