@@ -198,7 +198,13 @@ export class ImageRun extends Simulation {
       return null;
     }
     // The rollback may have erased the original's objection before the command read it.
-    this.#wasOriginalSilenced ||= this.#rolledBackAtMs > claimedAtMs;
+    const excuseRollback = (): void => {
+      this.#wasOriginalSilenced ||= this.#rolledBackAtMs > claimedAtMs;
+    };
+    excuseRollback();
+    // After an offline `new-epoch`, the node claims the epoch and waits once it has started.
+    if (this.#hasOfflineEpoch)
+      this.world.after(limits.backupObjectionWaitMs + 1000, excuseRollback);
     copy.isBusy = true;
     const spreadMs = survivor === null ? this.#pick([1, 1000, 8000]) : 1;
     for (const machine of copy.machines) this.world.after(below(spreadMs), () => machine.start([]));
