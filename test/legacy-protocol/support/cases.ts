@@ -1,4 +1,4 @@
-// Parses the plain-text conformance cases. docs/reference/protocol.md describes the format.
+// Parses the plain-text conformance cases. ../README.md describes the format.
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** One line of a case. */
