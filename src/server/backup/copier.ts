@@ -317,6 +317,8 @@ export class Copier {
     this.#compareAgainAfterNewFork();
     const end = await log.verifyEnd(nodeState, this.#isFlushing, signal);
     if (end === null) return this.#giveWay(log, nodeState);
+    // The store may have been unmounted or emptied since its last check.
+    if (end.objectName === null) this.#apply({ kind: 'storeDoubted' });
     this.#setEnd(log, end);
     return this.#copy(end, signal);
   }

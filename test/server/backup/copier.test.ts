@@ -146,6 +146,17 @@ test("a follower's copier takes over while no other is active, and then returns 
   expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
+test('a copier that takes over writes nothing to a store that has just been unmounted', async () => {
+  const { fakeCluster: cluster, copier, busy, store } = await createBackupFixture();
+  const follower = copier({ ...cluster.node({ leads: false }) });
+  copier();
+  await busy(2);
+  store.objects.clear();
+  await busy(40);
+  expect([...store.objects.keys()]).toEqual([]);
+  expect(follower.reports.at(-1).trouble).toContain('that the directory is mounted');
+});
+
 test('a flush stores all committed entries, even on a standby copier', async () => {
   const { clock, fakeCluster: cluster, copier, restored, busy } = await createBackupFixture();
   const { one } = copier(cluster.node({ leads: false }));
