@@ -1,7 +1,7 @@
 // `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
 import { ClusterError, formatByteSize, formatEpoch, formatShellCommand } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
-import { type Flag, isFlagOn, readFlags } from '../arguments/flags.ts';
+import { type Flag, isFlagOn, lastGiven, readFlags } from '../arguments/flags.ts';
 import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
@@ -49,6 +49,11 @@ const newEpochFlags = [
     name: 'force',
     valuePlaceholder: null,
     description: 'proceed even if the backup has other writes, and supersede any running cluster',
+  },
+  {
+    name: 'after-epoch',
+    valuePlaceholder: 'n',
+    description: 'with --force, fail unless the backup still has this epoch or a later one',
   },
   {
     name: 'copy',
@@ -115,6 +120,11 @@ async function startNewEpoch(
       newEpochCommand,
       '--force is for the real cluster, and --copy for a copy',
     );
+  const afterEpoch = lastGiven(flags, 'after-epoch');
+  if (afterEpoch !== null && !isForced)
+    throw commandUsageError(newEpochCommand, '--after-epoch needs --force');
+  if (afterEpoch !== null && !/^\d+$/.test(afterEpoch))
+    throw commandUsageError(newEpochCommand, `--after-epoch needs a number, not "${afterEpoch}"`);
   if (url === null && (isForced || (keyFile !== null && !isCopy))) {
     const option = isForced ? '--force' : '--backup-key';
     throw new CliError(`doozerd: ${option} needs --backup`, checkStatus.unusable);
@@ -122,6 +132,7 @@ async function startNewEpoch(
   const { newEpoch } = await import('../../server/daemon/index.ts');
   const { plan, otherMembers } = await newEpoch(dataDirectory, {
     isConfirmed,
+    afterEpoch: Number(afterEpoch ?? 0),
     ...((isCopy || isForced) && { mode: isCopy ? 'copy' : 'forced' }),
     remedy: `run \`${formatRepetition(newEpochCommand, flags)}\``,
     ...(await probeCredentials(settings, terminal)),

@@ -63,10 +63,17 @@ export async function addNote(
 }
 
 /** Returns the command that continues from a data directory, whatever the store contains. */
-export const forceEpochCommand = ({ key, store }: BackupStore): string => {
-  const backup = ['--backup', store.name, ...keyOption(key)];
-  return `\`${formatShellCommand(['doozerd', 'new-epoch', ...backup, '--force', '--yes', 'DIR'])}\``;
+export const forceEpochCommand = ({ key, store }: BackupStore, ...options: string[]): string => {
+  const words = ['--backup', store.name, ...keyOption(key), ...options, '--force', '--yes', 'DIR'];
+  return `\`${formatShellCommand(['doozerd', 'new-epoch', ...words])}\``;
 };
+
+export const copyCommand =
+  '`doozerd new-epoch --copy --yes DIR`, and remove or change --backup on all nodes';
+export const restartSteps = 'then start that node, and the others with empty data directories';
+
+/** A new epoch would reuse the successor's number and keys, whereas a copy puts its keys on hold. */
+export const lostSuccessorRemedy = `start the successor, so that it is stored again; only if it is lost too, stop all nodes of this cluster, on one run ${copyCommand}; ${restartSteps}`;
 
 /** Returns the command that replaces the cluster with its backup. */
 export const restoreCommand = ({ key, store }: BackupStore, clusterName: string): string => {
@@ -157,11 +164,14 @@ export async function describeSuccessor(
 ): Promise<CopyReport['successor']> {
   const successor = await findSuccessor(backupStore, lineage, past, known === null);
   if (known !== null && (successor?.lineage.epoch ?? 0) < known.epoch) {
-    const why = `cluster "${clusterName}" has a successor, started at ${known.address}, which the store has lost; start the successor, so that it is stored again; only if it is lost too, stop all nodes of this cluster, run \`doozerd new-epoch --copy --yes DIR\`, and give the nodes a new --backup`;
+    const why = `cluster "${clusterName}" has a successor, started at ${known.address}, which the store has lost; ${lostSuccessorRemedy}`;
     return { ...known, why };
   }
   if (successor === null) return null;
   const { address } = successor;
-  const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${forceEpochCommand(backupStore)}`;
-  return { epoch: successor.lineage.epoch, address, why: reason };
+  const { epoch } = successor.lineage;
+  // The store may lose the successor before the operator runs the command.
+  const command = forceEpochCommand(backupStore, '--after-epoch', String(epoch));
+  const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, and on one run ${command}; ${restartSteps}`;
+  return { epoch, address, why: reason };
 }

@@ -28,6 +28,8 @@ export type NewEpochRequest = ProbeCredentials & {
    * independent cluster, and contacts neither the store nor the members, which may be the original's.
    */
   readonly mode?: 'forced' | 'copy';
+  /** The backup store must have this epoch, or a later one. */
+  readonly afterEpoch?: number;
   /** Default: `json`. */
   readonly logFormat?: 'etcd-json';
   /** `null` if there is no backup store. */
@@ -48,7 +50,7 @@ export async function newEpoch(
   const disk = await openExistingDirectory(directory);
   const logger = pinoLogger('error', {}, request.logFormat);
   let others: readonly MemberProbe[] = [];
-  const { backup, mode } = request;
+  const { afterEpoch = 0, backup, mode } = request;
   const known = backup &&
     mode !== 'copy' && {
       readKnownEpochs: async (from: Lineage, log: OwnLog) => {
@@ -56,6 +58,7 @@ export async function newEpoch(
         await requireStoreOwner(backupStore.store, from.clusterId);
         return readKnownEpochs({ ...backupStore, clock: systemClock() }, from, log, {
           isForced: mode === 'forced',
+          afterEpoch,
           // They would object, although they have just confirmed that they have no quorum.
           hasTolerableMembers: () => others.some(isRunning),
         });

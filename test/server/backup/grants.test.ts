@@ -278,6 +278,20 @@ test('a cluster stays superseded if a rollback of the store erases its successor
   expect(running.report().successor.why).toContain('--force');
 });
 
+test('the command that keeps a superseded cluster fails once the store has lost the successor', async () => {
+  const { fakeCluster, newEpoch, running, store } = await withProduction();
+  const kept = new Set(store.objects.keys());
+  await newEpoch(fakeCluster.clone(), { isForced: true });
+  const advice = /--after-epoch (\d+) --force/.exec(running.report().successor.why);
+  const options = { isForced: true, afterEpoch: Number(advice[1]) };
+  await newEpoch(fakeCluster.clone(), options);
+  for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
+  await expect(newEpoch(fakeCluster.clone(), options)).rejects.toThrow(
+    /lacks the successor's epoch 2.*on one run `doozerd new-epoch --copy.*others with empty data/,
+  );
+  expect(new Set(store.objects.keys())).toEqual(kept);
+});
+
 test('a superseded cluster names its latest successor', async () => {
   const { clock, fakeCluster, newEpoch, running } = await withProduction();
   await newEpoch(fakeCluster.clone(), { isForced: true });

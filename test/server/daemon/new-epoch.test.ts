@@ -193,6 +193,8 @@ test('a copy does not change the address of the original node @slow', async () =
 test.each([
   [['--force'], '--force needs --backup'],
   [['--force', '--copy'], '--force is for the real cluster, and --copy for a copy'],
+  [['--after-epoch', '2'], '--after-epoch needs --force'],
+  [['--force', '--after-epoch', 'two'], '--after-epoch needs a number, not "two"'],
 ])('rejects %j', async (args, reason) => {
   const outcome = await newEpoch(...args, nodes.folder).catch((error) => ({
     errors: error.message,
@@ -212,6 +214,9 @@ test('two survivors that use the same backup store start different epochs @slow'
   const begin = (name: string) => newEpoch('--yes', '--backup', directory, nodes.data(name));
   expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
+  const planAfter = (epoch) =>
+    newEpoch('--force', '--after-epoch', epoch, '--backup', directory, nodes.data('0'));
+  expect((await planAfter('9')).errors).toContain("lacks the successor's epoch 9");
 });
 
 test('if the backup is ahead of the directory, suggests restoring the end of the same epoch, not a successor @slow', async () => {

@@ -1,13 +1,10 @@
 // Explains to the operator why the store may not have the cluster's history, and what to do.
 import { formatShellCommand } from '../../../base/index.ts';
 import type { BackupStore } from '../catalogue.ts';
-import { forceEpochCommand, restoreCommand } from '../epochs.ts';
+import { copyCommand, forceEpochCommand, restartSteps, restoreCommand } from '../epochs.ts';
 import type { HistoryConflict } from '../types.ts';
 
 const keysRefused = 'keys of the forms number and short are refused';
-const restart = 'then start that node, and the others with empty data directories';
-const copyCommand =
-  '`doozerd new-epoch --copy --yes DIR`, and remove or change --backup on all nodes';
 
 /** Returns the command that closes the store's open note. */
 const confirmCommand = ({ key, store }: BackupStore, clusterId: string): string =>
@@ -36,12 +33,12 @@ export function describeConflict(
     return {
       kind,
       cause: `another cluster has this one's id, as after a start from disk images; ${store.name} has the history of this one, but will not be restored automatically`,
-      next: `if this is the real cluster, stop the copy and run ${confirm}; if this is a copy, stop all its nodes, on one run ${copyCommand}; ${restart}`,
+      next: `if this is the real cluster, stop the copy and run ${confirm}; if this is a copy, stop all its nodes, on one run ${copyCommand}; ${restartSteps}`,
     };
   }
   return {
     kind,
     cause: `${store.name} has received another history than this cluster's, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${keysRefused}`,
-    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, stop the other cluster too, and run \`${restoreCommand(backupStore, clusterId)} --force\` with an empty DIR; ${restart}`,
+    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, stop the other cluster too, and run \`${restoreCommand(backupStore, clusterId)} --force\` with an empty DIR; ${restartSteps}`,
   };
 }

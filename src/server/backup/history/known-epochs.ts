@@ -6,7 +6,12 @@ import type { StoredEpoch } from '../catalogue.ts';
 import { listClusters, readTail, type StoredCluster } from '../clusters.ts';
 import { identifyEntry, isSameEntry } from '../entries.ts';
 import { type EpochEnds, readEpochEnds } from '../epoch-ends.ts';
-import { forceEpochCommand, recordEpochOutcome, restoreCommand } from '../epochs.ts';
+import {
+  forceEpochCommand,
+  lostSuccessorRemedy,
+  recordEpochOutcome,
+  restoreCommand,
+} from '../epochs.ts';
 import { checkStore } from '../marker.ts';
 import { type RestoreDeps, restore } from '../restore.ts';
 import { readStoredEnd } from '../stored-end.ts';
@@ -38,6 +43,8 @@ export type KnownEpochs = {
 type NewEpochOptions = {
   /** Skips the comparison with the store, and supersedes a running cluster at once. */
   readonly isForced?: boolean;
+  /** An epoch that is known to have started. The store must still have it, or a later one. */
+  readonly afterEpoch?: number;
   /** Returns true if running members have confirmed that they have no quorum. They may not object. */
   readonly hasTolerableMembers?: () => boolean;
 };
@@ -47,13 +54,17 @@ export async function readKnownEpochs(
   deps: RestoreDeps,
   from: Lineage,
   log: OwnLog,
-  { isForced = false, hasTolerableMembers }: NewEpochOptions = {},
+  { isForced = false, afterEpoch = 0, hasTolerableMembers }: NewEpochOptions = {},
 ): Promise<KnownEpochs> {
   await checkStore(deps);
   const cluster = (await listClusters(deps)).find(({ clusterId }) => clusterId === from.clusterId);
   if (cluster !== undefined && !isForced) await requireStoredWrites(deps, cluster, from, log);
   const epochs = cluster?.epochs ?? [];
   const latest = epochs.findLast(isBegun);
+  if ((latest?.claim.lineage.epoch ?? 0) < afterEpoch)
+    throw rejection(
+      `${deps.store.name} lacks the successor's epoch ${afterEpoch}, so its keys would be issued again; check --backup; if the store was rolled back or emptied, ${lostSuccessorRemedy}`,
+    );
   const { index, revision } = await readHighWaterMark(deps, epochs);
   return {
     epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
