@@ -64,7 +64,8 @@ const newEpochFlags = [
 
 export const newEpochCommand: CommandSpec = {
   name: 'new-epoch',
-  usage: 'new-epoch [--yes] [--backup STORE [--backup-key FILE] [--force] | --copy] DIR',
+  usage:
+    'new-epoch [--yes] [--backup STORE [--backup-key FILE] [--force [--after-epoch N]] | --copy] DIR',
   description: 'Makes a stopped node the only voter of a new epoch of its cluster.',
   flags: [...newEpochFlags, ...recoveryFlags],
   settingNames: recoverySettings,

@@ -73,7 +73,7 @@ export const copyCommand =
 export const restartSteps = 'then start that node, and the others with empty data directories';
 
 /** A new epoch would reuse the successor's number and keys, whereas a copy puts its keys on hold. */
-export const lostSuccessorRemedy = `start the successor, so that it is stored again; only if it is lost too, stop all nodes of this cluster, on one run ${copyCommand}; ${restartSteps}`;
+export const lostSuccessorRemedy = `start the successor, so that it is stored again, and wait until its backup is up to date before you replace it; only if it is lost too, stop all nodes of this cluster, on one run ${copyCommand}; ${restartSteps}`;
 
 /** Returns the command that replaces the cluster with its backup. */
 export const restoreCommand = ({ key, store }: BackupStore, clusterName: string): string => {
