@@ -29,7 +29,9 @@ test('a starting node learns from the backup that its cluster was replaced', asy
   await recordEpochOutcome(backupStore, next, true);
   await checkForSuccessor(deps, node, lineage);
   expect(reasons).toEqual([expect.stringContaining('started at b:1')]);
-  expect(reasons[0]).toContain("`doozerd new-epoch --backup '/mnt/our backup' --force --yes DIR`");
+  expect(reasons[0]).toContain(
+    "`doozerd new-epoch --backup '/mnt/our backup' --after-epoch 2 --force --yes DIR`",
+  );
   // If the successor was replaced too, the message names the latest one.
   const last = { ...next, epoch: 4, epochId: 'F' };
   await claimEpoch(backupStore, {
