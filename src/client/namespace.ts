@@ -142,7 +142,7 @@ export class Namespace {
         enqueuer.enqueue(`Cannot create ${start}`, prefix.prepend(start), options),
       grant: (...args) => this.grant(...args),
       releaseAndCheckFile: (lease, path) => leases.releaseAndCheckFile(lease, prefix.prepend(path)),
-      create: (...args) => this.create(...args),
+      createNumbered: (...args) => this.createNumbered(...args),
       transact: (...args) => this.transact(...args),
       read: (...args) => this.read(...args),
       walk: (...args) => this.walk(...args),

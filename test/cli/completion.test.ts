@@ -67,7 +67,7 @@ describe('completion', () => {
     ['doozer set /a ', []],
     ['doozerd ', ['check', 'new-epoch', 'restore']],
     ['doozerd new-epoch --y', ['--yes']],
-    ['doozerd -data ', [':folders']],
+    ['doozerd --data-dir ', [':folders']],
     ['doozerd --tlscert ', [':files']],
     ['doozerd check ', [':folders']],
     ['doozerd check --j', ['--json']],

@@ -88,7 +88,7 @@ describe('doozerd', () => {
       { tls: { certFile: 'c', keyFile: 'k', clientsCertified: false } },
     ],
     [
-      ['-tlscert', 'c', '-tlskey', 'k', '-tlsca', 'a', '-tlsclients'],
+      ['-tlscert', 'c', '-tlskey', 'k', '--tls-ca', 'a', '--tls-client-auth'],
       { tls: { certFile: 'c', keyFile: 'k', caFile: 'a', clientsCertified: true } },
     ],
     [
@@ -133,8 +133,8 @@ describe('doozerd', () => {
     [['-backup', 'b', '-backup-keep', '1.5 D'], { backup: backupWithRetention(1.5, 1.5) }],
     [['-backup', 'b', '-backup-keep', '1d12h'], { backup: backupWithRetention(1.5, 1.5) }],
     [['-fill', '3'], {}],
-    [['-data', 'none'], { dataDirectory: null }],
-    [['-data', '/var/lib/d'], { dataDirectory: '/var/lib/d' }],
+    [['--data-dir', 'none'], { dataDirectory: null }],
+    [['--data-dir', '/var/lib/d'], { dataDirectory: '/var/lib/d' }],
     [['-min-voters', '3'], { minVoters: 3 }],
     [['-clients-per-ip', '60'], { clientsPerAddress: 60 }],
     [['-seed', 'b:2,A, b:2'], { seeds: ['a:8046', 'b:2'] }],
@@ -142,7 +142,14 @@ describe('doozerd', () => {
     [['-advertise', 'db1.example'], { advertise: 'db1.example' }],
     [['-b', 'doozer:?ca=h'], { bootUri: 'doozer:?ca=h' }],
     [
-      ['-origin', 'https://a.example, http://b:81', '-host', 'A.example', '-host', 'b'],
+      [
+        '--allow-origin',
+        'https://a.example, http://b:81',
+        '--allow-host',
+        'A.example',
+        '--allow-host',
+        'b',
+      ],
       {
         browsers: {
           origins: ['https://a.example', 'http://b:81'],
@@ -184,19 +191,19 @@ describe('doozerd', () => {
     ],
     [['-hist', '1000001'], '--history 1000001: must be from 1 to 1000000'],
     [
-      ['-origin', 'a.example'],
+      ['--allow-origin', 'a.example'],
       '--allow-origin "a.example": must be a scheme and a host, such as https://app.example',
     ],
     [
-      ['-origin', 'https://a.example/x'],
+      ['--allow-origin', 'https://a.example/x'],
       '--allow-origin "https://a.example/x": must be a scheme and a host, such as https://app.example',
     ],
     [
-      ['-origin', 'https://*.example'],
+      ['--allow-origin', 'https://*.example'],
       '--allow-origin "https://*.example": must be a scheme and a host, such as https://app.example',
     ],
     [
-      ['-host', 'a.example:80'],
+      ['--allow-host', 'a.example:80'],
       '--allow-host "a.example:80": must be a host name without a port, such as config.example',
     ],
     [['-min-voters', '0'], '--min-voters 0: must be from 1 to 15'],
@@ -240,21 +247,21 @@ describe('doozerd', () => {
       '--boot-uri: invalid uri: it must begin with "doozer:?" or "doozers:?", as in "doozer:?ca=HOST:PORT"',
     ],
     [
-      ['-data', ''],
+      ['--data-dir', ''],
       '--data-dir "": must be the name of a directory, or "none" to keep the data in memory',
     ],
     [['-tlscert', 'a'], '--tls-cert requires --tls-key: TLS needs a certificate and its key'],
     [
-      ['-tlskey', 'a', '-tlsca', 'b'],
+      ['-tlskey', 'a', '--tls-ca', 'b'],
       '--tls-key requires --tls-cert: TLS needs a certificate and its key',
     ],
-    [['-tlsca', 'a'], '--tls-ca requires --tls-cert: TLS needs a certificate and its key'],
+    [['--tls-ca', 'a'], '--tls-ca requires --tls-cert: TLS needs a certificate and its key'],
     [
-      ['-tlsclients'],
+      ['--tls-client-auth'],
       '--tls-client-auth requires --tls-ca: client certificates are verified against that CA',
     ],
     [
-      ['-tlscert', 'a', '-tlskey', 'b', '-tlsclients'],
+      ['-tlscert', 'a', '-tlskey', 'b', '--tls-client-auth'],
       '--tls-client-auth requires --tls-ca: client certificates are verified against that CA',
     ],
     [['-tlscert', '', '-tlskey', 'b'], '--tls-cert "": must be the name of a file'],

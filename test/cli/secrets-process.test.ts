@@ -43,7 +43,15 @@ it.runIf(process.platform === 'linux')(
   'secrets never appear in logs, errors, files, the process list or the tree',
   async () => {
     const env = { DOOZER_RWSECRET: secret, DOOZER_ROSECRET: readSecret };
-    const words = ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', join(directory, 'data')];
+    const words = [
+      'doozerd',
+      '-l',
+      '127.0.0.1:0',
+      '-w',
+      'false',
+      '--data-dir',
+      join(directory, 'data'),
+    ];
     const node = start(words, env);
     const found = () => /"address":"(127\.0\.0\.1:[0-9]+)"/.exec(node.said.errors)?.[1];
     await until(() => found() !== undefined, 'the address in the log');
@@ -58,7 +66,7 @@ it.runIf(process.platform === 'linux')(
       start(['doozer', '-a', uri(wrong), 'get', '/a']),
       start(['doozer', '-a', `doozer:?ca=${address}?sk=${secret}`, 'get', '/a']),
       start(['doozer', uri(secret), 'get', '/a']),
-      start(['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none', '-a', address], {
+      start(['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '--data-dir', 'none', '-a', address], {
         DOOZER_RWSECRET: wrong,
       }),
       start(['doozerd', '-b', `doozer:?ca=a:b:c&sk=${secret}`]),

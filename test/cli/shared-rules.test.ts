@@ -79,7 +79,7 @@ describe('the holders of a lock', () => {
   const writer: Join = (path, body) => client.writeLock(path, options(body));
   const permit: Join = (path, body) => client.semaphore(path, 3, options(body));
   const candidate: Join = (path, body) => client.campaign(path, body, { signal: waiting.signal });
-  const unleased: Join = (path, body) => client.create(`${path}/`, body);
+  const unleased: Join = (path, body) => client.createNumbered(`${path}/`, body);
   const http: Join = (path, body) => send('PUT', `${node.address}/v1/tree${path}?length=9m`, body);
   const etcd =
     (id: number, name = id.toString(16)): Join =>

@@ -106,8 +106,8 @@ describe('a client whose node is lost', () => {
     const pending = [
       outcomeOf(client.get('/a')),
       outcomeOf(client.stat('/a')),
-      outcomeOf(client.rev()),
-      outcomeOf(client.status()),
+      outcomeOf(client.revision()),
+      outcomeOf(client.admin.status()),
     ];
     const waiting = outcomeOf(client.wait('/b', 1));
     await settle();
@@ -208,13 +208,13 @@ describe('a client whose node is lost', () => {
   it('switches away from a node that takes the whole timeout to report that it has no leader', async () => {
     const { client, here, there, world } = await opened(2);
     here.fate = ({ kind }) => (kind === 'rev' ? 'mute' : 'answer');
-    const first = outcomeOf(client.rev());
+    const first = outcomeOf(client.revision());
     await world.clock.advance(5000);
     const [request] = here.of('rev');
     here.sendError({ tag: request?.tag ?? -1, code: 'ERR_NO_LEADER', detail: 'no quorum' });
     await world.settle();
     expect(first.of()).toMatchObject({ code: 'ERR_NO_LEADER' });
-    const next = outcomeOf(client.rev());
+    const next = outcomeOf(client.revision());
     await world.clock.advance(1000);
     expect([next.of(), there.count('rev')]).toEqual([0, 1]);
   });
@@ -247,7 +247,7 @@ describe('a client whose node is lost', () => {
       return read.of();
     };
     expect(await readOnce()).toMatchObject({ code: 'ERR_TIMEOUT' });
-    await client.rev();
+    await client.revision();
     expect(await readOnce()).toMatchObject({ code: 'ERR_TIMEOUT' });
     expect(here.sessions.size).toBe(1);
     expect(await readOnce()).toMatchObject({ code: 'ERR_TIMEOUT' });
@@ -346,7 +346,7 @@ describe('a client whose node is lost', () => {
       kind === 'change' ? { code: 'ERR_NOT_LEADER', leaderAddress } : null;
     const change = await world.outcomeAfter(
       1000,
-      client.changeMembership({ kind: 'promote', id: here.id }, null),
+      client.admin.changeMembership({ kind: 'promote', id: here.id }, null),
     );
     expect(change).toMatchObject({ clusterName: 'local' });
     expect(leader.count('change')).toBe(1);
@@ -360,7 +360,7 @@ describe('a client whose node is lost', () => {
     for (const node of [here, bystander])
       node.refuse = ({ kind }) =>
         kind === 'change' ? { code: 'ERR_NOT_LEADER', leaderAddress: leader.address } : null;
-    const change = client.changeMembership({ kind: 'promote', id: here.id }, null);
+    const change = client.admin.changeMembership({ kind: 'promote', id: here.id }, null);
     expect(await world.outcomeAfter(4000, change)).toMatchObject({ clusterName: 'local' });
     expect([world.connected(), leader.count('change')]).toEqual([leader, 1]);
   });
@@ -373,7 +373,7 @@ describe('a client without a majority', () => {
     const up = [here, ...others].slice(0, upCount);
     for (const node of up) node.mute = ({ kind }) => kind === 'rev';
     for (const node of others.slice(upCount - 1)) node.die();
-    const read = async (): Promise<number> => client.rev({ timeoutMs: 300 }).catch(read);
+    const read = async (): Promise<number> => client.revision({ timeoutMs: 300 }).catch(read);
     const outcome = outcomeOf(read());
     await world.clock.advance(6000);
     const countHellos = () => up.reduce((sum, { hellos }) => sum + hellos, 0);
@@ -424,7 +424,7 @@ describe('a client without a majority', () => {
     Object.assign(world.dial, { connect: (_, timeoutMs) => connect(target.address, timeoutMs) });
     const client = world.client({ addresses: ['balancer:1'], onlyThese: true });
     target.refuse = () => 'ERR_NO_LEADER';
-    const read = outcomeOf(client.rev({ timeoutMs: 60_000 }));
+    const read = outcomeOf(client.revision({ timeoutMs: 60_000 }));
     await world.clock.advance(10_000);
     target = world.nodes[1];
     await world.clock.advance(3500);
@@ -438,7 +438,7 @@ describe('a client without a majority', () => {
     for (const node of others) node.mood = 'up';
     for (const _ of [1, 2]) {
       world.connected().refuse = () => 'ERR_NO_LEADER';
-      expect(await world.outcomeAfter(100, client.rev())).toBe(0);
+      expect(await world.outcomeAfter(100, client.revision())).toBe(0);
     }
   });
 });
@@ -461,7 +461,7 @@ describe('a client that reaches the wrong cluster', () => {
     node.cut('bye');
     world.cluster.id = 'B'.repeat(16);
     await settle();
-    expect(await codeOf(client.rev())).toBe('ERR_WRONG_CLUSTER');
+    expect(await codeOf(client.revision())).toBe('ERR_WRONG_CLUSTER');
   });
 
   it('rejects an earlier epoch than one that it has seen', async () => {
@@ -473,9 +473,9 @@ describe('a client that reaches the wrong cluster', () => {
     node.cut('bye');
     world.cluster.epoch = 1;
     await settle();
-    expect(await codeOf(client.rev())).toBe('ERR_WRONG_CLUSTER');
+    expect(await codeOf(client.revision())).toBe('ERR_WRONG_CLUSTER');
     world.cluster.epoch = 3;
-    expect(await client.rev()).toBe(0);
+    expect(await client.revision()).toBe(0);
   });
 
   it('rejects an earlier epoch than the configured one', async () => {
@@ -496,12 +496,12 @@ describe('a client that reaches the wrong cluster', () => {
     node.cut('bye');
     world.cluster.epochId = 'BBB';
     await settle();
-    await expect(client.rev()).rejects.toMatchObject({
+    await expect(client.revision()).rejects.toMatchObject({
       code: 'ERR_WRONG_CLUSTER',
       message: expect.stringMatching(/epoch 2 \(BBB\) of the cluster, which is in epoch 2 \(AAA\)/),
     });
     world.cluster.epochId = 'AAA';
-    expect(await client.rev()).toBe(0);
+    expect(await client.revision()).toBe(0);
   });
 });
 

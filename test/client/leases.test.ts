@@ -164,7 +164,7 @@ describe('a lease', () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
     await client.set('/a', 'x', 0, { lease });
-    await client.create('/q-', 'x', { lease: lease.id });
+    await client.createNumbered('/q-', 'x', { lease: lease.id });
     await lease.release();
     expect(lease.lost.reason).toMatchObject({ message: `Lease ${lease.id} is lost: released` });
     expect(world.cluster.textAt('/a')).toBe(null);

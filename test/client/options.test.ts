@@ -55,8 +55,8 @@ describe('any other option mistake', () => {
     [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass it to put()'],
     [(c) => c.set('/a', '', -1, { ttl: 5 }), 'did you mean "lease"?'],
     [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
-    [(c) => c.create('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
-    [(c) => c.create('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
+    [(c) => c.createNumbered('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
+    [(c) => c.createNumbered('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
     [(c) => c.get('/a', { colour: 'red', size: undefined }), 'the options are revision, local'],
     [(c) => c.getJson('/a', { schema: {} }), 'no option "schema"'],
     [(c) => c.count('/a', 1, { lease: 1 }), 'no option "lease"'],
@@ -168,7 +168,7 @@ describe('a harmless extra argument or property', () => {
   it('is ignored when a result or a handle is passed as the options', async () => {
     const { client } = begin();
     const lock = await client.lock('/l');
-    const created = await client.create('/q/', '', lock);
+    const created = await client.createNumbered('/q/', '', lock);
     expect(await client.get(created.path, created)).toMatchObject({ lease: lock.lease.id });
     expect(await client.count('/n', 1, await client.count('/n', 1))).toMatchObject({ value: 2 });
     await client.register('a', { address });

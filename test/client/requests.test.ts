@@ -19,7 +19,7 @@ describe('a client of one node', () => {
     expect(await client.delete('/a', 2)).toBe(3);
     expect(await client.get('/a')).toBe(null);
     expect(await client.nop()).toBe(4);
-    expect(await client.rev()).toBe(4);
+    expect(await client.revision()).toBe(4);
   });
 
   it('distinguishes a file, a directory and a missing path', async () => {
@@ -34,8 +34,11 @@ describe('a client of one node', () => {
   it('returns the node id and the cluster members', async () => {
     const { client, node } = begin(2);
     expect(await client.self()).toBe(node.id);
-    expect((await client.status()).nodeId).toBe(node.id);
-    expect([...(await client.members()).membership.addresses.values()]).toEqual(['n1:1', 'n2:1']);
+    expect((await client.admin.status()).nodeId).toBe(node.id);
+    expect([...(await client.admin.members()).membership.addresses.values()]).toEqual([
+      'n1:1',
+      'n2:1',
+    ]);
   });
 
   it('throws the error that the node returned', async () => {
@@ -96,7 +99,7 @@ describe('a client of one node', () => {
     const { signal } = abort;
     const max = limits.requestsPerConnectionMax;
     const given = Array.from({ length: max + 1 }, () => codeOf(client.get('/a', { signal })));
-    const held = outcomeOf(client.rev());
+    const held = outcomeOf(client.revision());
     await settle();
     expect(held.of()).toBe('pending');
     abort.abort();
@@ -146,7 +149,7 @@ describe('a client of one node', () => {
     expect(await client.set('/a', '', 0)).toBe(1);
     expect(await client.set('/a', '', 1)).toBe(2);
     node.appliedThrough = 1;
-    expect(await client.rev()).toBe(2);
+    expect(await client.revision()).toBe(2);
     expect(client.floor).toBe(2);
   });
 });
@@ -195,7 +198,7 @@ describe('pending requests', () => {
     await client.close();
     // A closed client fails its pending requests and rejects new ones.
     expect(await Promise.all(pending)).toEqual(['ERR_STOPPED', 'ERR_STOPPED']);
-    expect(await codeOf(client.rev())).toBe('ERR_STOPPED');
+    expect(await codeOf(client.revision())).toBe('ERR_STOPPED');
     expect(node.sessions.size).toBe(0);
     await world.clock.advance(60_000);
     expect(world.clock.timers).toBe(0);
@@ -281,7 +284,9 @@ describe('pending requests', () => {
     node.refuse = () => ({ code: 'ERR_MEMBERSHIP_REFUSED', detail: 'a change is under way' });
     const client = world.client();
     const change = { kind: 'remove', id: node.id ?? ('' as never) } as const;
-    await expect(client.changeMembership(change, null)).rejects.toThrow(/^a change is under way$/);
+    await expect(client.admin.changeMembership(change, null)).rejects.toThrow(
+      /^a change is under way$/,
+    );
     expect(node.count('change')).toBe(1);
   });
 });

@@ -162,7 +162,7 @@ describe('a write in a session', () => {
     await client.nop();
     world.fates('nop', 'muteLater');
     const first = outcomeOf(client.nop({ timeoutMs: 3000 }));
-    const others = Array.from({ length: 400 }, (_, i) => client.create(`/q/${i}-`, ''));
+    const others = Array.from({ length: 400 }, (_, i) => client.createNumbered(`/q/${i}-`, ''));
     await world.clock.advance(100);
     expect(world.of('create').length).toBe(255);
     await world.clock.advance(3000);

@@ -67,14 +67,14 @@ simulate('follow does not miss a write that was hidden only briefly', async (rig
 
 simulate('follow notices a change from before it resumed on another node', async (rig) => {
   const { allow, client, cluster, seen, settle, write } = rig;
-  const { address } = await client.status();
+  const { address } = await client.admin.status();
   cluster.net.block(address, clientsAddress);
   cluster.net.block(clientsAddress, address);
   await allow('/app/a');
   await write(1);
   cluster.net.resetClients(address);
   for (let i = 0; i < 3; i++) await settle();
-  expect((await client.status()).address).not.toBe(address);
+  expect((await client.admin.status()).address).not.toBe(address);
   expect(seen).toEqual(['a0 b0', 'a1']);
 });
 
@@ -84,7 +84,7 @@ simulate('another account, a new secret and a failover cause no reload', async (
   const sameReads = { read: ['/service/**'], write: ['/app/**'] };
   await operator.set('/ctl/access/app', accessFile(sameReads, secret, 'app.next'));
   await settle();
-  cluster.net.resetClients((await client.status()).address);
+  cluster.net.resetClients((await client.admin.status()).address);
   await write(1);
   await settle();
   expect(seen).toEqual(['a0 b0', 'a1 b1']);

@@ -84,7 +84,7 @@ test.each(Array.from({ length: scale(20, 1) }, (_, i) => firstSeed + i))(
         if (previous++ > 0 && files.changes.some(({ file }) => file && !file.kind)) reloadCount++;
         yield format([...files].map(([path, file]) => [path, file.text()]));
         if (delayMsMax > 0 && cluster.prng.below(20) === 0) {
-          cluster.net.resetClients((await client.status()).address);
+          cluster.net.resetClients((await client.admin.status()).address);
           await cluster.sleep(cluster.prng.below(delayMsMax));
         }
       }

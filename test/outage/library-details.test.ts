@@ -76,7 +76,7 @@ scenario(
   async (cluster, connect) => {
     const client = connect({ failFast: true });
     await client.set('/a', '1');
-    const { address } = await client.status();
+    const { address } = await client.admin.status();
     await cluster.kill('abc'.indexOf(address[0]));
     await client.set('/a', '2');
 

@@ -62,7 +62,7 @@ async function storeFixtures(cluster: SimulatedCluster) {
   const { client } = cluster.createClient();
   await client.set(stored.file, '1');
   const lease = await client.grant(3_600_000, { keep: false });
-  await client.create(`${stored.election}/`, 'leader', { lease });
+  await client.createNumbered(`${stored.election}/`, 'leader', { lease });
   await client.setJson(`/service/${stored.service}/one`, { address: '10.0.0.9:80', static: true });
   await client.close();
   await cluster.sleep(1000);

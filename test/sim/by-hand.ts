@@ -140,7 +140,9 @@ export class ScriptedCluster extends Stage {
     const isMember = (): boolean =>
       this.cluster.findLeader()?.node?.status().raft.membership.addresses.has(id) ?? true;
     while (isMember()) {
-      await this.done(this.client.changeMembership({ kind: 'remove', id }, null)).catch(() => {});
+      await this.done(this.client.admin.changeMembership({ kind: 'remove', id }, null)).catch(
+        () => {},
+      );
     }
   }
 

@@ -8,7 +8,7 @@ async function readStatus(script) {
   const { fleet } = script;
   const responsesByAddress = new Map();
   for (const machine of fleet.voters) {
-    const health = await script.done(fleet.createClient([machine]).health());
+    const health = await script.done(fleet.createClient([machine]).admin.health());
     responsesByAddress.set(machine.address, { kind: 'health', health, clockOffset: null });
   }
   const freshestHealth = responsesByAddress.get(fleet.leader.address).health;

@@ -108,7 +108,7 @@ export class FakeBootClient {
 
   get asClient(): BootClient {
     const client: Partial<BootClient> = {
-      rev: () => this.#at(() => this.#boot.revision),
+      revision: () => this.#at(() => this.#boot.revision),
       grant: (lengthMs) => this.#at(() => this.#lease(lengthMs)),
       get: (path, options) =>
         this.#at(() => {

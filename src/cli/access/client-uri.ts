@@ -72,7 +72,7 @@ async function listAddresses(context: CommandContext): Promise<string[]> {
   const { getAddressHost, isLoopback, stripHostBrackets } = await import(
     '../../io/system/index.ts'
   );
-  const { membership } = await (await context.connect()).members();
+  const { membership } = await (await context.connect()).admin.members();
   const voters = membership.voters.flatMap((id) => membership.addresses.get(id) ?? []);
   if (voters.length === 0)
     throw new CliError(

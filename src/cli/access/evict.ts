@@ -69,7 +69,7 @@ export async function evictAccount(context: CommandContext, text: string): Promi
 
 async function wasRemoved(client: Client, name: string): Promise<boolean> {
   const path = `${accessDirectory}/${name}`;
-  const range = { from: await findOldestRevision(client), to: await client.rev() };
+  const range = { from: await findOldestRevision(client), to: await client.revision() };
   for await (const event of watchFromOldest(client, path, range))
     if (event.kind !== 'nop') return true;
   for await (const _ of readChangesBefore(client, path, range.from)) return true;

@@ -30,7 +30,7 @@ ${byHelp}`,
   run: async (context, [path = '']) => {
     const { connect, isJson, printNotice, revision, terminal } = context;
     const client = await connect();
-    const at = revision ?? (await client.rev());
+    const at = revision ?? (await client.revision());
     const lines: string[] = [];
     const print = async (): Promise<void> => {
       if (lines.length > 0) await terminal.write(lines.splice(0).join(''));

@@ -68,7 +68,7 @@ ${byHelp}`,
     const createFilter = parseFilterFlags(context);
     const matchesFilter = createFilter();
     const client = await connect();
-    const to = await client.rev();
+    const to = await client.revision();
     const range = { from: to === 0 ? 1 : await findOldestRevision(client), to };
     const isGlob = /[*?]/.test(path);
     const root = path.replace(/\/+$/, '');

@@ -115,7 +115,7 @@ async function* readFiles(
   paths: readonly string[],
 ): AsyncGenerator<readonly [string, FileContent | null]> {
   const client = await connect();
-  const revision = flags.rev || (paths.length === 1 ? null : await client.rev());
+  const revision = flags.rev || (paths.length === 1 ? null : await client.revision());
   for (const path of paths) {
     const read = isAbsolutePath(path)
       ? client.get(path, revision === null ? {} : { revision })
@@ -133,7 +133,7 @@ async function* formatPrefixes(
 ): AsyncGenerator<string | Uint8Array> {
   const { connect, flags, isJson } = context;
   const client = await connect();
-  const revision = flags.rev || (await client.rev());
+  const revision = flags.rev || (await client.revision());
   for (const prefix of prefixes) {
     let isEmpty = true;
     for await (const file of walkPrefix(client, prefix, { revision })) {
@@ -199,7 +199,7 @@ export const rev: Subcommand = {
   help: 'Prints the current revision, which counts the cluster\'s operations. With --json: {"revision": REV}.',
   run: async ({ connect, print }) => {
     const client = await connect();
-    const revision = await client.rev();
+    const revision = await client.revision();
     await print(`${revision}\n`, { revision });
   },
 };

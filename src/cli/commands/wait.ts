@@ -29,7 +29,7 @@ ${globAndRecordHelp}`,
     let isWatched = false;
     try {
       const client = await connect(signal);
-      const from = revision ?? (await client.rev({ signal }));
+      const from = revision ?? (await client.revision({ signal }));
       isWatched = true;
       await warnIfDirectory({ printNotice }, client, glob, signal);
       await warnIfEtcdKey(context, glob);

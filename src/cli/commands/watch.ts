@@ -96,7 +96,7 @@ ${globAndRecordHelp}`,
     const client = await connect();
     const signal = terminal.interrupted;
     // The change at the current revision has already happened. Only the plain form repeats it.
-    const from = revision ?? (await client.rev()) + (flags.prefix || hasProgram ? 1 : 0);
+    const from = revision ?? (await client.revision()) + (flags.prefix || hasProgram ? 1 : 0);
     if (!hasProgram) await warnIfDirectory(context, client, glob, signal);
     await warnIfEtcdKey(context, glob);
     let last: number | null = null;

@@ -39,8 +39,8 @@ function parseLimit(size: string): number {
 
 async function readHealth(client: Client) {
   // Pass a read barrier first, because the node reports its local state.
-  await client.rev();
-  const { disk = null, etcd = null, memory = null } = await client.health();
+  await client.revision();
+  const { disk = null, etcd = null, memory = null } = await client.admin.health();
   if (etcd !== null) return { disk, etcd, memory };
   throw new CliError('doozer: the etcd API is not enabled; start a node with -etcd');
 }

@@ -54,7 +54,7 @@ async function queryLeader(context: CommandContext): Promise<Health | Error> {
   }
   try {
     const view = await withNodeClient(context, leader.address, (leaderClient) =>
-      leaderClient.health(),
+      leaderClient.admin.health(),
     );
     if (view.role === 'leader') return view;
   } catch (error) {
@@ -209,7 +209,9 @@ export async function waitUntil(
  * retries.
  */
 const healthWithin = (client: Client, timeoutMs: number): Promise<Health | null> =>
-  client.health({ timeoutMs: Math.min(Math.max(1, timeoutMs), timerMsMax) }).catch(() => null);
+  client.admin
+    .health({ timeoutMs: Math.min(Math.max(1, timeoutMs), timerMsMax) })
+    .catch(() => null);
 
 export const isVoterIn = (health: Health, id: string): boolean =>
   health.members.some((member) => member.id === id && member.part === 'voter');
@@ -228,7 +230,7 @@ export async function transferAndWait(
   to: NodeId | null,
 ): Promise<Health> {
   const client = await context.connect();
-  await client.transferLeadership(to);
+  await client.admin.transferLeadership(to);
   const leads = ({ leader }: Health) =>
     to === null ? leader !== null && leader !== from : leader === to;
   return waitUntil(context, 'the transfer', leads);

@@ -215,7 +215,7 @@ export async function queryNode(context: CommandContext, address: string): Promi
 
 async function queryHealth(client: Client, options: { readonly timeoutMs?: number }) {
   const startMs = Date.now();
-  const health = await client.health(options);
+  const health = await client.admin.health(options);
   const uncertaintyMs = Math.abs(Date.now() - startMs) / 2;
   const { clockMs } = health;
   const clockOffset =

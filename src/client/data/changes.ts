@@ -5,7 +5,7 @@ import type { Event, WalkedFile } from './bodies.ts';
 import type { Listing } from './listing.ts';
 
 /** A `Namespace` or a `Client`. */
-export type ChangesClient = { rev(options: EventOptions): Promise<number> };
+export type ChangesClient = { revision(options: EventOptions): Promise<number> };
 
 /**
  * `walk` and `watchTransactions` with scope ids. A node filters both by the client's current read
@@ -65,7 +65,7 @@ export async function walkTogether(
   options: EventOptions,
 ): Promise<WalkedFile[][]> {
   const reader = new SingleScopeReader(client);
-  const at = { ...options, revision: await client.rev(options) };
+  const at = { ...options, revision: await client.revision(options) };
   const files = await Promise.all(globs.map((glob) => reader.walk(glob, at).toArray()));
   reader.checkScope();
   return files;
@@ -184,7 +184,7 @@ class ConsistentScan {
   }
 
   async #replayToLatest(): Promise<void> {
-    const latest = await this.#client.rev(this.#options).catch((error: unknown) => {
+    const latest = await this.#client.revision(this.#options).catch((error: unknown) => {
       if (!isRetryable(error)) throw error;
       // Ignore the temporary error: the walk handles outages, and a later replay fetches these
       // events.

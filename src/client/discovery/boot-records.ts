@@ -5,7 +5,7 @@ import type { CallOptions, Client } from '../index.ts';
 import { parseAddress } from './address.ts';
 
 /** The client methods that are used on a boot cluster. */
-export type BootClient = Pick<Client, 'rev' | 'walk' | 'get' | 'transact' | 'grant'>;
+export type BootClient = Pick<Client, 'revision' | 'walk' | 'get' | 'transact' | 'grant'>;
 
 /** The record of one node. */
 export type BootRecord = {
@@ -40,7 +40,7 @@ export async function readBootRecords(
   name: string,
   options: CallOptions = {},
 ): Promise<BootRecords> {
-  const at = { ...options, revision: await client.rev(options) };
+  const at = { ...options, revision: await client.revision(options) };
   const runningVoters = await readRecords(client, nameServiceClusterPath(name), at);
   const nodesWithData = await readRecords(client, dataHoldersDirectory(name), at);
   const boot = await client.get(bootFile(name), at);

@@ -200,7 +200,7 @@ export class QueueEntry implements Lock {
       if (enqueued !== null) return QueueEntry.#fromEnqueued(client, directory, prefix, enqueued);
       const lease = await client.grant(lengthMs, signal ? { signal } : {});
       try {
-        const file = await client.create(prefix, body, { lease });
+        const file = await client.createNumbered(prefix, body, { lease });
         return new QueueEntry(client, directory, file, lease, true);
       } catch (error) {
         // If the file was created despite the error, revoking the lease deletes it.

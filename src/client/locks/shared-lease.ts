@@ -13,7 +13,7 @@ export type QueueEntryClient = QueueReader & {
   readonly cleanups: Cleanups;
   /** The highest revision that the client has seen. */
   highestSeenRevision(): number;
-  create(
+  createNumbered(
     prefix: string,
     body: Uint8Array | string,
     options?: CallOptions & { readonly lease?: Lease },
@@ -40,11 +40,11 @@ export async function createEntry(
   const prefix = childPath(directory, '');
   // JavaScript callers can pass a plain lease id. Other processes may have entries on that lease
   // too, so orphaned entries cannot be identified.
-  if (typeof lease !== 'object') return client.create(prefix, body, { lease });
+  if (typeof lease !== 'object') return client.createNumbered(prefix, body, { lease });
   const entries = entriesByLease.get(lease) ?? { pathsInUse: new Set(), pendingCreates: new Set() };
   entriesByLease.set(lease, entries);
   const afterRevision = client.highestSeenRevision();
-  const creating = client.create(prefix, body, { lease }).then((file) => {
+  const creating = client.createNumbered(prefix, body, { lease }).then((file) => {
     entries.pathsInUse.add(file.path);
     return file;
   });

@@ -54,7 +54,7 @@ async function probeMember(
   if (!(await isListening(address))) return null;
   try {
     const { nodeId, belongs } = await queryMember(address, clusterName, credentials, (client) =>
-      client.home(),
+      client.admin.home(),
     );
     return belongs ? `${nodeId} of cluster "${clusterName}"` : null;
   } catch (error) {
@@ -70,9 +70,9 @@ export const isWithoutLeader = (
   credentials: ProbeCredentials,
 ): Promise<boolean> =>
   queryMember(address, clusterName, credentials, (client) =>
-    client.rev().then(
+    client.revision().then(
       () => false,
-      async () => (await client.status()).leader === null,
+      async () => (await client.admin.status()).leader === null,
     ),
   ).catch(() => false);
 

@@ -152,7 +152,7 @@ async function waitForVoters(
     const client = await connectTo([address], config, { onlyThese: true, openTimeoutMs: 500 });
     try {
       await client.revision({ timeoutMs: 500 });
-      const { outgoing, voters } = (await client.members()).membership;
+      const { outgoing, voters } = (await client.admin.members()).membership;
       return outgoing === null && voters.some((voter) => voter === id);
     } finally {
       await client.close();

@@ -35,7 +35,7 @@ export async function checkSameCluster(
   let mustRepeat = false;
   const compareWith = async (target: DialTarget, client: Client): Promise<void> => {
     const at = target.via ?? target.address;
-    const { lineage: theirs, membership } = await client.members({ timeoutMs, signal });
+    const { lineage: theirs, membership } = await client.admin.members({ timeoutMs, signal });
     if (theirs === null) throw new ClusterError('ERR_UNREACHABLE', `${at} has no cluster yet`);
     if (theirs.clusterId !== lineage.clusterId) {
       const other = { address: target.address, client, epoch: theirs.epoch };

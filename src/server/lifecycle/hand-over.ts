@@ -54,7 +54,7 @@ async function giveUpLeadership(node: Node, deps: InstanceDeps): Promise<void> {
   if (options.dataDirectory !== null && options.leavesOnStop !== true) return;
   await runWithTimeout(env.clock, (signal) =>
     queryCluster(deps, id, { addresses, signal }, (client) =>
-      client.changeMembership({ kind: 'remove', id }, null, { signal }),
+      client.admin.changeMembership({ kind: 'remove', id }, null, { signal }),
     ),
   );
 }

@@ -308,8 +308,8 @@ async function prepareRejoinAfterLoss(
     try {
       const { lineage, membership } = await queryCluster(deps, was, target, async (client) => {
         // A linearizable read proves that a majority is working without this node.
-        await client.rev();
-        return client.members();
+        await client.revision();
+        return client.admin.members();
       });
       if (lineage === null || !isSameOrLaterEpoch(lineage, identity.lineage)) {
         const found =

@@ -97,7 +97,7 @@ export async function queryLeaderHealth(
   const timeoutMs = scaleTimeout(deps, leaderProbeTimeoutMs);
   try {
     const health = await queryNode(deps, self, address, timeoutMs, signal, (client) =>
-      client.health({ timeoutMs }),
+      client.admin.health({ timeoutMs }),
     );
     return health.role === 'leader' ? health : null;
   } catch (error) {
@@ -155,7 +155,7 @@ async function connectIfLeaderKnown(
   const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs };
   const client = await connect(deps, self, { ...target, ...timeouts });
   try {
-    const { leader } = await client.status({ timeoutMs, ...(signal && { signal }) });
+    const { leader } = await client.admin.status({ timeoutMs, ...(signal && { signal }) });
     if (leader !== null) return client;
     throw new ClusterError('ERR_NO_LEADER', `${target.addresses.join()} knows no leader`);
   } catch (error) {

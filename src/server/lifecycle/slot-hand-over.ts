@@ -65,12 +65,12 @@ async function takeStep(context: Context): Promise<void> {
     throw new ClusterError('ERR_NO_LEADER', 'this node knows no leader');
   const target = { addresses: [leaderAddress], openTimeoutMs: timeoutMs, sessionLengthMs: null };
   await queryCluster(deps, node.id, { ...target, signal }, async (client) => {
-    const { members } = await client.health({ signal, timeoutMs });
+    const { members } = await client.admin.health({ signal, timeoutMs });
     const slot = members.find(({ id }) => id === node.id)?.slot ?? null;
     // The leader would undo the demotion of a voter that etcd's MemberAdd has requested.
     const park = findEntry(readRoster(node.view()), node.id)?.addedAs === 'voter';
     const change = (to: MemberChange) =>
-      client.changeMembership(to, membershipAt, { signal, timeoutMs });
+      client.admin.changeMembership(to, membershipAt, { signal, timeoutMs });
     if (slot === null && !isSoleVoter) return change({ kind: 'demote', id: node.id, park });
     const spare = await findReadySpare(context, members, isSoleVoter);
     if (!isSoleVoter) return change({ kind: 'replace', out: node.id, in: spare, keep: true, park });
@@ -109,7 +109,7 @@ async function checkReady(
     address,
     timeoutMs,
     signal,
-    (client) => client.health({ signal, timeoutMs }),
+    (client) => client.admin.health({ signal, timeoutMs }),
   );
   const isReady =
     nodeId === id &&

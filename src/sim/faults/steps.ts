@@ -69,7 +69,7 @@ const membershipStep =
     const change = nodeId === null ? null : changeOf(nodeId, step, cluster);
     if (change === null) return;
     cluster.hasOperatorShrunkCluster = true;
-    cluster.tryOperatorAction((client) => client.changeMembership(change, null));
+    cluster.tryOperatorAction((client) => client.admin.changeMembership(change, null));
   };
 
 const remove = membershipStep((id) => ({ kind: 'remove', id }));

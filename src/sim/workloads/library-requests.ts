@@ -57,7 +57,10 @@ export async function performRequest(
       return { kind: 'wrote', revision: await client.nop({ signal }) };
     case 'create': {
       const options = { signal, ...getLeaseOption(context, asked) };
-      return { kind: 'created', ...(await client.create(asked.prefix, asked.body, options)) };
+      return {
+        kind: 'created',
+        ...(await client.createNumbered(asked.prefix, asked.body, options)),
+      };
     }
     case 'count': {
       const { path, delta, guard } = asked;
@@ -83,7 +86,7 @@ export async function performRequest(
       return { kind: 'keys', keys: await client.keys(form, { form }).take(count, { signal }) };
     }
     case 'rev':
-      return { kind: 'revision', revision: await client.rev({ signal }) };
+      return { kind: 'revision', revision: await client.revision({ signal }) };
     case 'wait':
       return {
         kind: 'event',

@@ -48,7 +48,7 @@ export const nativeRows: Record<string, Row> = {
   'write in other ways': row('create count transact deleteTree nop', async (client, path) => {
     client.admin.beginChange({ purpose: { message: shorten(path) } });
     await Promise.all([
-      client.create(`${path}/queue/`, ''),
+      client.createNumbered(`${path}/queue/`, ''),
       client.count(`${path}/${'deep/'.repeat(20)}counter`, 1),
       client.transact({ ifTrue: [put(`${path}/a`, ''), get(`${path}/a`), count(`${path}/b`, 1)] }),
       client.nop(),

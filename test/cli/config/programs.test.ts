@@ -108,7 +108,7 @@ async function follow(path, schema, { node = 0, name = 'shop', secret = secrets.
 }
 
 test('the fourth node is a replica, and no member', async () => {
-  const { membership } = await operator.members();
+  const { membership } = await operator.admin.members();
   expect([...membership.addresses.values()].sort()).toEqual(
     daemons
       .slice(0, 3)

@@ -86,5 +86,5 @@ test('each member logs a connected peer, and reports its program', async () => {
     readFileSync(log, 'utf8').match(/established TCP streaming connection with remote peer/g),
   ).toHaveLength(2);
   const client = await connect({ addresses: [node.address] });
-  expect((await client.health().finally(() => client.close())).program).toBe('doozer-etcd');
+  expect((await client.admin.health().finally(() => client.close())).program).toBe('doozer-etcd');
 });

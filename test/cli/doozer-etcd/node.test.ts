@@ -206,7 +206,7 @@ test.runIf(hasPrograms('etcdctl'))(
     await eventually(() =>
       expect(readFileSync(nodes.data('log'), 'utf8')).toContain('did not start from this restore'),
     );
-    expect((await old.members()).membership.learners).toEqual([]);
+    expect((await old.admin.members()).membership.learners).toEqual([]);
     await old.close();
     await third.stop();
     for (const node of await Promise.all([rollBack(0), waiting]))

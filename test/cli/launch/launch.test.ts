@@ -137,7 +137,7 @@ test('a short command evaluates no other command, no logger, no metrics and no a
 
 test('a node saves its code when it has started', async () => {
   const { directory, env } = setUp();
-  startProgram(['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'], { env });
+  startProgram(['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '--data-dir', 'none'], { env });
   await eventually(() => {
     const [name] = fs.readdirSync(directory);
     expect(fs.readFileSync(join(directory, name)).includes('"node started"')).toBe(true);

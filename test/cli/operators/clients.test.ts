@@ -91,7 +91,7 @@ test('closes one connection or all from an address, and the client reconnects', 
   const [client] = await connectAs('all', 1);
   expect((await run(['clients', '-close', '::ffff:127.0.0.1'])).output).toMatch(/^closed \d+ conn/);
   // The client has reconnected.
-  expect(await client?.rev()).toBeGreaterThan(0);
+  expect(await client?.revision()).toBeGreaterThan(0);
 });
 
 test('rejects an invalid address, and a client without the read-write secret', async () => {
@@ -112,7 +112,10 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
     members: [0, 1, 2].map((n) => ({ address: `n${n}:1` })),
     replicas: null,
   });
-  const client = (i: number) => ({ health: async () => health(i), close: async () => {} });
+  const client = (i: number) => ({
+    admin: { health: async () => health(i) },
+    close: async () => {},
+  });
   const context = {
     uri: 'doozer:?ca=n0:1',
     connect: async () => client(0),

@@ -315,7 +315,10 @@ test.each([
   [100, []],
 ])('members judges 9 s of silence by the timeout scale %i', async (timeoutScale, expected) => {
   const members = [...three.slice(0, 2), member(idC, 2, { silentMs: 9000 })];
-  const client = { health: async () => health(0, { members, timeoutScale }), close: () => {} };
+  const client = {
+    admin: { health: async () => health(0, { members, timeoutScale }) },
+    close: () => {},
+  };
   const [connect, notices] = [async () => client, []];
   const printNotice = (line) => notices.push(line);
   const context = { uri: 'doozer:?ca=n0:1', connect, connectTo: connect, print() {}, printNotice };
@@ -325,11 +328,11 @@ test.each([
 
 test('the connection to the leader allows for the round trip to the first node', async () => {
   const roundTripMs = 400;
-  const follower = { health: () => delay(roundTripMs, health(1)) };
+  const follower = { admin: { health: () => delay(roundTripMs, health(1)) } };
   const timeouts: number[] = [];
   const connectTo = async (_address: string, timeoutMs: number) => {
     timeouts.push(timeoutMs);
-    return { health: async () => health(0), close: () => {} };
+    return { admin: { health: async () => health(0) }, close: () => {} };
   };
   await getLeaderView({ connect: async () => follower, connectTo });
   expect(timeouts[0]).toBeGreaterThan(7 * roundTripMs);
@@ -341,7 +344,7 @@ test('status finds the only node with data behind a name that leads to an empty 
   const nodes = { 'localhost:1': empty, 'n1:1': empty, '127.0.0.1:1': survivor, 'n0:1': survivor };
   const connectTo = async (address: string) => {
     if (!nodes[address]) throw new ClusterError('ERR_UNREACHABLE', 'connection refused');
-    return { health: async () => nodes[address], close: () => {} };
+    return { admin: { health: async () => nodes[address] }, close: () => {} };
   };
   const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n1:1'), connectTo };
   const [problem] = summariseCluster(await surveyCluster(context)).problems;
@@ -356,7 +359,7 @@ test('status finds the node behind a name whose old data keeps it from filling a
   const nodes = { 'localhost:1': leader, 'n0:1': leader, '127.0.0.1:1': old };
   const connectTo = async (address: string) => {
     if (!nodes[address]) throw new ClusterError('ERR_UNREACHABLE', 'connection refused');
-    return { health: async () => nodes[address], close: () => {} };
+    return { admin: { health: async () => nodes[address] }, close: () => {} };
   };
   const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n0:1'), connectTo };
   const [problem] = summariseCluster(await surveyCluster(context)).problems;

@@ -127,7 +127,7 @@ describe('a node with other settings', () => {
     await until(async () => {
       reason = await nodes
         .clientWith({ uri: `${uri}&ca=${address}`, openTimeoutMs })
-        .then((client) => client.health())
+        .then((client) => client.admin.health())
         .catch((error) => error.message);
       return !/no response$|no connection/.test(reason);
     });
@@ -178,7 +178,7 @@ describe('a missing replica', () => {
     const options = { isReplica: true, attach: [listen], listen: await findFreeAddress() };
     const replica = await nodes.start('r', options);
     const client = await nodes.client(first);
-    await until(async () => (await client.health()).recordedReplicas.length === 1);
+    await until(async () => (await client.admin.health()).recordedReplicas.length === 1);
     await client.close();
     return { first, listen, options, replica };
   }

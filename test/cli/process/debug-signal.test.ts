@@ -14,7 +14,7 @@ const NODE_OPTIONS = '--debug-port=0';
 
 test('doozerd ignores SIGUSR1', async () => {
   const { child, said } = startProgram(
-    ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'],
+    ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '--data-dir', 'none'],
     {
       env: { NODE_OPTIONS },
     },

@@ -71,7 +71,7 @@ describe('a client of real nodes', () => {
   });
 
   it('creates sequentially named files and increments counters', async () => {
-    const made = [await client.create('/q/', 'a'), await client.create('/q/', 'b')];
+    const made = [await client.createNumbered('/q/', 'a'), await client.createNumbered('/q/', 'b')];
     const names: string[] = [];
     for await (const { path } of client.walk('/q/*')) names.push(path);
     expect(names).toEqual(made.map(({ path }) => path));

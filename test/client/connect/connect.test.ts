@@ -130,7 +130,7 @@ describe('connect()', () => {
     cluster.node('db^1:8046');
     const client = await connected({ addresses: [` ${first.address}\r`], requestTimeoutMs: 300 });
     await first.stop();
-    expect(await codeOf(client.rev())).toBe('ERR_UNREACHABLE');
+    expect(await codeOf(client.revision())).toBe('ERR_UNREACHABLE');
   });
 
   it('reports the address that refused the connection', async () => {

@@ -8,7 +8,7 @@ import { createListing } from '../../../src/client/data/listing.ts';
 
 /** Returns a client whose walks receive these pages in turn. */
 function serve(...pages: { scopeId: number; paths: string[]; more?: boolean }[]) {
-  const client = { rev: async () => 1 };
+  const client = { revision: async () => 1 };
   const walk = (_glob, _options, onScopeId) => {
     const fetchPage = async () => {
       const { more = false, paths, scopeId } = pages.shift();

@@ -217,7 +217,7 @@ export class SimulatedCluster extends Stage implements Cluster {
       });
       const isServing = async () =>
         (await client.revision()) > 0 &&
-        (await client.members()).membership.voters.length >= voterCount;
+        (await client.admin.members()).membership.voters.length >= voterCount;
       while (!(await isServing().catch(() => false))) await this.sleep(100);
       await client.close();
     }

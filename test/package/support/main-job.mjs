@@ -9,7 +9,7 @@ import { connect } from 'doozer';
 process.env.PATH = `node_modules/.bin:${process.env.PATH}`;
 
 const address = `127.0.0.1:${process.argv[2]}`;
-const args = ['-l', address, '-w', 'false', '-data', 'none', '-log-level', 'error'];
+const args = ['-l', address, '-w', 'false', '--data-dir', 'none', '-log-level', 'error'];
 const node = spawn('doozerd', args, { stdio: 'inherit' });
 const ended = once(node, 'exit');
 try {

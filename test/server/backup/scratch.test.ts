@@ -77,7 +77,7 @@ async function createBackup() {
     await copier.stop();
   };
   await copy();
-  return { client, copy, deps, fill, lineage: (await client.members()).lineage };
+  return { client, copy, deps, fill, lineage: (await client.admin.members()).lineage };
 }
 
 async function expectFiles(restored, roundOf) {

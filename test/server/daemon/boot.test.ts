@@ -30,7 +30,7 @@ const startAt = (position: number, options: Partial<DaemonOptions> = {}): Promis
   });
 
 const getClusterId = async (daemon: Daemon): Promise<string> => {
-  const { lineage } = await (await nodes.client(daemon)).members();
+  const { lineage } = await (await nodes.client(daemon)).admin.members();
   return lineage?.clusterId ?? '';
 };
 
@@ -110,7 +110,7 @@ describe('nodes started with one boot URI', () => {
     rmSync(nodes.data('0'), { recursive: true });
     const wiped = startAt(0);
     const client = await nodes.clientWith({ addresses: [addresses[0] ?? ''] });
-    expect(await client.home()).toMatchObject({ belongs: false });
+    expect(await client.admin.home()).toMatchObject({ belongs: false });
     await Promise.all([startAt(1), startAt(2)]);
     expect(await getClusterId(await wiped)).toBe(cluster);
     expect(await boot.get('/ctl/boot/test')).toBe(null);
@@ -126,6 +126,6 @@ describe('nodes started with one boot URI', () => {
       message: expect.stringContaining("the URI's sk parameter, or else from DOOZERD_SECRET"),
     });
     const open = await startAt(0, { bootUri: `${uri}&sk=hush`, clusterName: 'x' });
-    expect(await (await nodes.client(open)).rev()).toBeGreaterThan(0);
+    expect(await (await nodes.client(open)).revision()).toBeGreaterThan(0);
   });
 });

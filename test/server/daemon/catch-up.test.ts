@@ -32,7 +32,7 @@ test.each([
   const member = await nodes.start('b', { ...options, attach: [leader.address] });
   const client = await only(leader);
   for (let i = 0; i < fileCount; i++) await client.set(`/data/${i}`, new Uint8Array(30_000), -1);
-  await (await only(member)).rev();
+  await (await only(member)).revision();
   await member.stop();
   const written = () => readMetric(leader, 'doozer_snapshots_written_total');
   const before = await written();

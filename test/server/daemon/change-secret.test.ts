@@ -49,7 +49,7 @@ test('rotates the secret of a running cluster node by node without a failed writ
     for (const i of nodes.keys()) await restart(i, { rw: 'new', ro: '', oldRw: 'old' });
     // Clients still use the old secret, but no node does.
     await until(async () => {
-      const reported = (await first.health()).oldSecrets ?? [];
+      const reported = (await first.admin.health()).oldSecrets ?? [];
       const users = reported
         .flatMap((one) => one.users)
         .filter(({ connections }) => connections > 0);
@@ -61,7 +61,7 @@ test('rotates the secret of a running cluster node by node without a failed writ
     const second = await testNodes.clientWith({ addresses, secret: 'new', client });
     const stopSecond = startWriting(second);
     const own = await restart(0, { rw: 'new', ro: '' });
-    expect((await own.health()).oldSecrets).toBeNull();
+    expect((await own.admin.health()).oldSecrets).toBeNull();
     expect(await stopSecond()).toBeGreaterThan(0);
     const late = testNodes.clientWith({ addresses: addresses.slice(0, 1), secret: 'old' });
     await expect(late).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });

@@ -60,7 +60,7 @@ describe('a node without data and without an address to attach to', () => {
     const after = await nodes.client(second);
     expect(await after.self()).toBe(self);
     expect(await after.get('/kept')).toMatchObject({ revision });
-    expect(await after.rev()).toBeGreaterThanOrEqual(revision);
+    expect(await after.revision()).toBeGreaterThanOrEqual(revision);
     // The node listens on a different port now and publishes it.
     const paths = [`/ctl/node/${self}/addr`, `/ctl/ns/test/${self}`];
     const published = async () => {
@@ -78,13 +78,13 @@ describe('a node that attaches', () => {
     const client = await nodes.client(second);
     const self = await client.self();
     await until(
-      async () => (await client.members()).membership.learners.includes(nodeId(self)),
+      async () => (await client.admin.members()).membership.learners.includes(nodeId(self)),
       'the node sees itself as a learner',
     );
     expect(await slots(client)).toHaveLength(1);
     await client.set('/ctl/cal/1', '', 0);
     await until(async () => (await slots(client))[1] === self, 'the slot is held');
-    expect((await client.members()).membership.voters).toContain(self);
+    expect((await client.admin.members()).membership.voters).toContain(self);
   });
 
   test('keeps its id after a restart, regardless of the attach address', async () => {
@@ -94,7 +94,7 @@ describe('a node that attaches', () => {
     const client = await nodes.client(second);
     const self = await client.self();
     // The data directory is empty until the first entries arrive.
-    await client.rev();
+    await client.revision();
     await second.stop();
     const again = await nodes.start('b', { attach: ['127.0.0.1:1'] });
     expect(await (await nodes.client(again)).self()).toBe(self);
@@ -220,7 +220,7 @@ describe('stopping a node', () => {
       const writers = await Promise.all(
         [0, 1, 2].map(async (i) => {
           const client = await nodes.client(daemons[i]);
-          await client.members();
+          await client.admin.members();
           return client;
         }),
       );
@@ -252,7 +252,7 @@ describe('stopping a node', () => {
     await client.set('/ctl/cal/1', '', 0);
     await until(async () => (await slots(client))[1] !== '', 'the node is a voter');
     const spare = await nodes.start('c', { attach, dataDirectory: null });
-    const members = async () => [...(await client.members()).membership.addresses.values()];
+    const members = async () => [...(await client.admin.members()).membership.addresses.values()];
     expect(await members()).toHaveLength(3);
     // The spare may not know the members yet.
     await spare.stop();
@@ -274,8 +274,8 @@ test('a removed node sets its data aside and rejoins as a spare under a new id',
   const second = await nodes.start('b', { attach: [first.address] });
   const client = await nodes.client(first);
   const old = await (await nodes.client(second)).self();
-  await client.changeMembership({ kind: 'remove', id: nodeId(old) }, null);
-  const learners = async () => (await client.members()).membership.learners;
+  await client.admin.changeMembership({ kind: 'remove', id: nodeId(old) }, null);
+  const learners = async () => (await client.admin.members()).membership.learners;
   await until(async () => (await learners()).some((id) => id !== old), 'the node has rejoined');
   expect(await learners()).toHaveLength(1);
   expect(await learners()).not.toContain(old);
@@ -290,7 +290,7 @@ test('a removed node that cannot reach its cluster can still be stopped @slow', 
   const [first] = await nodes.voters(1);
   const second = await nodes.start('b', { attach: [first.address] });
   const client = await nodes.client(first);
-  await client.changeMembership(
+  await client.admin.changeMembership(
     { kind: 'remove', id: nodeId(await (await nodes.client(second)).self()) },
     null,
   );

@@ -31,7 +31,7 @@ test('a full directory is reported to those who may read it, and the cluster sta
   await run('quota /blog --files 5');
 
   const listCauses = async (client) =>
-    (await client.health()).alarms
+    (await client.admin.health()).alarms
       .filter(({ name }) => name.startsWith('directory'))
       .map(({ cause }) => cause);
   await until(async () => (await listCauses(operator)).length === 2, 'both alarms');

@@ -88,7 +88,10 @@ test('a restore jumps beyond the last etcd revision in the backup, even to a poi
   const backup = { url, keyFile: null, everyMs: 100, keep, program };
   const member = await nodes.start('m', { backup, minVoters: 1 });
   const client = await nodes.client(member);
-  await until(async () => (await client.health()).backup.newestMs !== null, 'the backup has data');
+  await until(
+    async () => (await client.admin.health()).backup.newestMs !== null,
+    'the backup has data',
+  );
   const beforeEnabling = await client.set('/plain', '', -1);
   const { daemon, etcd } = await startWithEtcd('r', { attach: [member.address], isReplica: true });
   const afterFirstPut = await client.set('/etcd/a=', 'one', -1);

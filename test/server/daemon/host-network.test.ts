@@ -67,7 +67,7 @@ test('a node that reaches itself through a proxy waits, and joins once that lead
   const member = await nodes.start('b');
   backend = member.address;
   await starting;
-  expect((await (await nodes.client(member)).members()).membership.learners).toHaveLength(1);
+  expect((await (await nodes.client(member)).admin.members()).membership.learners).toHaveLength(1);
 });
 
 test('a connection to one address of a name verifies the certificate against the name', async () => {

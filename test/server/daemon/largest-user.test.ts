@@ -39,7 +39,7 @@ test('when small files fill the memory, du and the alarm name their directory, t
   expect(others.find(({ path }) => path === '/large').bytes).toBeGreaterThan(first.bytes);
 
   const getCause = async (client) =>
-    (await client.health()).alarms.find(({ name }) => name === 'memory-low')?.cause ?? '';
+    (await client.admin.health()).alarms.find(({ name }) => name === 'memory-low')?.cause ?? '';
   await until(async () => (await getCause(operator)).includes(': /small, '), 'the largest user');
   expect(await getCause(reader)).toMatch(/^the data uses over 80 % [^/]*$/);
 });

@@ -23,7 +23,7 @@ test('a node that loads slowly is live but not ready, tells its peers so, and lo
   const { address, etcdAddress } = first;
   const client = await nodes.client(first);
   await client.set('/a', 'stored', -1);
-  const { nodeId } = await client.status();
+  const { nodeId } = await client.admin.status();
   await client.close();
   await first.stop();
 

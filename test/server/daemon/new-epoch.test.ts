@@ -33,7 +33,7 @@ test('one of three nodes continues with all its data, and new members can join',
   const daemons = await nodes.voters(3);
   const client = await nodes.client(...daemons);
   for (let i = 0; i < 20; i++) await client.set(`/kept/${i}`, `${i}`, 0);
-  const before = await client.rev();
+  const before = await client.revision();
   const ids = await slots(client);
   await stopAll(daemons);
 
@@ -57,10 +57,10 @@ test('one of three nodes continues with all its data, and new members can join',
   const survivor = await nodes.start('0');
   const later = await nodes.client(survivor);
   for (let i = 0; i < 20; i++) expect(await read(later, `/kept/${i}`)).toBe(`${i}`);
-  expect(await later.rev()).toBeGreaterThan(before + 999_999_999);
+  expect(await later.revision()).toBeGreaterThan(before + 999_999_999);
   expect(await slots(later)).toEqual([ids[0], '', '']);
-  expect((await later.members()).membership.voters).toEqual([ids[0]]);
-  expect((await later.members()).lineage).toMatchObject({ epoch: 2 });
+  expect((await later.admin.members()).membership.voters).toEqual([ids[0]]);
+  expect((await later.admin.members()).lineage).toMatchObject({ epoch: 2 });
   expect(await read(later, `/ctl/node/${ids[1]}/addr`)).toBeNull();
   for (const name of ['3', '4']) await nodes.start(name, { attach: [survivor.address] });
   await until(
@@ -125,7 +125,7 @@ test('a replica follows its cluster into the new epoch and never returns to the 
   await nodes.start('1', { listen: second?.address ?? '' }).catch(() => {});
   await expectNewValue();
   const reader = await nodes.clientWith(own);
-  expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
+  expect((await reader.admin.members()).lineage).toMatchObject({ epoch: 2 });
 });
 
 test('a replica that is the only survivor rebuilds the cluster, and status says so @slow', async () => {
@@ -149,14 +149,17 @@ test('a replica that is the only survivor rebuilds the cluster, and status says 
   await client.set('/y', 'new', 0);
   expect(await read(client, '/x')).toBe('kept');
   await nodes.start('1', { attach: [survivor.address] });
-  await until(async () => (await client.members()).membership.addresses.size === 2, 'a node joins');
+  await until(
+    async () => (await client.admin.members()).membership.addresses.size === 2,
+    'a node joins',
+  );
 });
 
 test('--copy starts another cluster while the original runs, and ignores the store @slow', async () => {
   const daemons = await nodes.voters(2);
   const client = await nodes.client(...daemons);
   await client.set('/x', 'kept', 0);
-  const { lineage } = await client.members();
+  const { lineage } = await client.admin.members();
   await eventually(async () =>
     expect(await read(await nodes.client(daemons[0]), '/x')).toBe('kept'),
   );
@@ -172,7 +175,7 @@ test('--copy starts another cluster while the original runs, and ignores the sto
   const copy = await nodes.client(await nodes.start('0'));
   await copy.set('/y', 'new', 0);
   expect(await read(copy, '/x')).toBe('kept');
-  expect((await copy.members()).lineage.clusterId).not.toBe(lineage.clusterId);
+  expect((await copy.admin.members()).lineage.clusterId).not.toBe(lineage.clusterId);
 });
 
 test('a copy does not change the address of the original node @slow', async () => {
@@ -185,7 +188,9 @@ test('a copy does not change the address of the original node @slow', async () =
   await nodes.start('0', { ...log.options, listen });
   const copy = await nodes.start('copy');
   const client = await nodes.client(copy);
-  const listAddresses = async () => [...(await client.members()).membership.addresses.values()];
+  const listAddresses = async () => [
+    ...(await client.admin.members()).membership.addresses.values(),
+  ];
   await until(async () => (await listAddresses()).includes(copy.address), 'the copy has moved');
   expect(log.text()).not.toContain('setAddress');
 });
@@ -221,7 +226,7 @@ test('two survivors that use the same backup store start different epochs @slow'
 
 test('if the backup is ahead of the directory, suggests restoring the end of the same epoch, not a successor @slow', async () => {
   const [node] = await nodes.voters(1);
-  const { lineage } = await (await nodes.client(node!)).members();
+  const { lineage } = await (await nodes.client(node!)).admin.members();
   await stopAll([node!]);
   const directory = nodes.data('the store');
   mkdirSync(directory);
@@ -259,7 +264,7 @@ test('changes nothing while another member responds or a node is using the direc
   const back = await nodes.start('0');
   const client = await nodes.client(back, second);
   await client.set('/goes-on', 'x', 0);
-  expect(await client.rev()).toBeLessThan(1000);
+  expect(await client.revision()).toBeLessThan(1000);
 });
 
 test('rejects an empty or missing directory with a reason', async () => {

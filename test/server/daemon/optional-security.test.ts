@@ -41,7 +41,7 @@ test('links with a peer that has neither TLS nor the secret, only while both are
   // A write needs both voters.
   await plain.set('/a', 'plain', -1);
   expect((await secure.get('/a')).text()).toBe('plain');
-  expect((await secure.health()).optionalSecurity).toEqual({
+  expect((await secure.admin.health()).optionalSecurity).toEqual({
     acceptsPlaintext: true,
     acceptsAnonymous: true,
     peers: [nodes[1].address],
@@ -95,7 +95,7 @@ test('a replica reports that TLS and the secret are optional, although its sourc
     ...{ tls: { ...tls, isOptional: true }, secrets: optionalSecret },
   });
   const plain = await testNodes.clientWith({ addresses: [replica.address], onlyThese: true });
-  expect((await plain.health()).optionalSecurity).toEqual({
+  expect((await plain.admin.health()).optionalSecurity).toEqual({
     acceptsPlaintext: true,
     acceptsAnonymous: true,
     peers: [],
@@ -108,5 +108,5 @@ test('nodes with different optional secrets link without one, and report that', 
   await restart(1, { secrets: { ...optionalSecret, rw: 'mistyped' } });
   const client = await testNodes.clientWith({ addresses: [nodes[0].address], onlyThese: true });
   await client.set('/a', 'linked', -1);
-  expect((await client.health()).optionalSecurity.peers).toEqual([nodes[1].address]);
+  expect((await client.admin.health()).optionalSecurity.peers).toEqual([nodes[1].address]);
 });

@@ -67,7 +67,7 @@ describe.runIf(process.geteuid?.() === 0)('the directories of a service', () => 
     const node = await nodes.start('state/data', { backup });
     const backupStore = { store: await openStore(store, {}), key: null };
     const client = await nodes.client(node);
-    await until(async () => (await client.health()).backup.newestMs !== null, 'a first copy');
+    await until(async () => (await client.admin.health()).backup.newestMs !== null, 'a first copy');
     await until(async () => (await findCluster(backupStore, null)) !== null, 'the cluster');
     expect(lstatSync(join(data, 'lock')).uid).toBe(service);
     await client.close();

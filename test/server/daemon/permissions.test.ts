@@ -26,7 +26,7 @@ test('enforces permissions on every node and replica, including for forwarded lo
       const refused = { code: 'ERR_ACCESS_DENIED' };
       await expect(app.set('/config/x', '', -1)).rejects.toMatchObject(refused);
     }
-    const from = (await operator.rev()) + 1;
+    const from = (await operator.revision()) + 1;
     const watches = apps.map((app) => app.watch('/**', { from }));
     await operator.set('/private/x', 'hidden', -1);
     await operator.set('/config/x', 'shown', -1);

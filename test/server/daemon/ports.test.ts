@@ -40,7 +40,7 @@ test('a node holds the ports that the system chose from its start, through a rej
   const ports = { listen: anyPort, web: anyPort, etcd: anyPort };
   const second = await nodes.start('b', { attach: [first.address], ...ports });
   const id = await (await nodes.client(second)).self();
-  await (await nodes.client(first)).changeMembership({ kind: 'remove', id }, null);
+  await (await nodes.client(first)).admin.changeMembership({ kind: 'remove', id }, null);
   await until(() => opened.length === 6, 'the node listens again');
   expect(exposed).toEqual([]);
   expect(new Set(opened).size).toBe(3);

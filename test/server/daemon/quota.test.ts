@@ -15,7 +15,7 @@ const small = {
 };
 const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese: true });
 const hasAlarm = (client, wanted) => async () =>
-  (await client.health()).alarms.some(({ name }) => name === wanted);
+  (await client.admin.health()).alarms.some(({ name }) => name === wanted);
 
 async function write(client, from, to) {
   for (let i = from; i < to; i++) await client.set(`/data/${i}`, value);
@@ -26,7 +26,7 @@ test('the smallest member sets the quota, and every interface reports it', async
   const client = await only(large);
   const spare = await nodes.start('small', { attach: [large.address], quotaBytes: 3 * mib });
   await until(
-    async () => (await client.health()).memory.quotaBytes === 3 * mib,
+    async () => (await client.admin.health()).memory.quotaBytes === 3 * mib,
     'the quota applies',
   );
   await write(client, 0, 5);
@@ -71,7 +71,7 @@ test('a member or replica that is too small for the data does not start @slow', 
   await expect(nodes.start('member', { ...small, attach })).rejects.toMatchObject(refusal);
   const replica = nodes.start('replica', { ...small, attach, isReplica: true });
   await expect(replica).rejects.toMatchObject(refusal);
-  expect((await client.health()).members).toHaveLength(1);
+  expect((await client.admin.health()).members).toHaveLength(1);
 });
 
 test('a replica stops reading when the data outgrows it, and reloads once the data fits @slow', async () => {
@@ -85,12 +85,12 @@ test('a replica stops reading when the data outgrows it, and reloads once the da
   const local = await only(replica);
   await write(client, 0, 30);
   await until(hasAlarm(local, 'memory-too-small'), 'the alarm');
-  expect((await local.health()).memory.usedBytes).toBeLessThan(10 * mib);
+  expect((await local.admin.health()).memory.usedBytes).toBeLessThan(10 * mib);
   for (let i = 0; i < 30; i++) await client.delete(`/data/${i}`, -1);
   const revision = await client.set('/after', 'deleted');
   await until(
     () =>
-      local.status().then(
+      local.admin.status().then(
         (status) => status.revision >= revision,
         () => false,
       ),

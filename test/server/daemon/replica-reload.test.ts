@@ -86,7 +86,7 @@ describe.each(
     await nodes.start('new', { listen: newAddress });
     await untilReloaded();
     const reader = await nodes.clientWith({ addresses: [replica.address], onlyThese: true });
-    expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
+    expect((await reader.admin.members()).lineage).toMatchObject({ epoch: 2 });
   });
 });
 

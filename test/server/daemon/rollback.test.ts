@@ -28,7 +28,7 @@ test("a cluster can be rolled back from its backup, and the rollback can be undo
     const node = await nodes.start(name, { backup, minVoters: 1 });
     const client = await nodes.client(node);
     const result = await use(client);
-    await expect.poll(async () => (await client.health()).backup.state).toBe('copying');
+    await expect.poll(async () => (await client.admin.health()).backup.state).toBe('copying');
     await client.close();
     await node.stop();
     return result;

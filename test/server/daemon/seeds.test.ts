@@ -31,7 +31,7 @@ async function expectAllVoters(daemons: readonly Daemon[], secret = ''): Promise
       const held = await slots(client);
       return held.length === 3 && held.every((id) => id !== '');
     }, 'all slots are held');
-    const { lineage, membership } = await client.members();
+    const { lineage, membership } = await client.admin.members();
     expect([...membership.addresses.values()].sort()).toEqual(seeds);
     clusters.add(lineage?.clusterId ?? '');
     await client.set(`/from/${daemon.address}`, 'x', 0);
@@ -46,7 +46,7 @@ describe('nodes started with the same seed list', () => {
     const cluster = await expectAllVoters(first);
     await Promise.all(first.map((daemon) => daemon.stop()));
     const again = await Promise.all([2, 1, 0].map((position) => startAt(position)));
-    expect(await (await nodes.client(...again)).members()).toMatchObject({
+    expect(await (await nodes.client(...again)).admin.members()).toMatchObject({
       lineage: { clusterId: cluster },
     });
   });
@@ -55,7 +55,7 @@ describe('nodes started with the same seed list', () => {
     const two = [startAt(0), startAt(1)];
     for (const address of seeds.slice(0, 2)) {
       const client = await nodes.clientWith({ addresses: [address] });
-      expect(await client.home()).toMatchObject({ belongs: false, seeds });
+      expect(await client.admin.home()).toMatchObject({ belongs: false, seeds });
     }
     const all = await Promise.all([...two, startAt(2)]);
     await expectAllVoters(all);
@@ -69,7 +69,7 @@ describe('nodes started with the same seed list', () => {
     rmSync(nodes.data('0'), { recursive: true });
     const back = await startAt(0);
     const client = await nodes.client(back);
-    expect((await client.members()).lineage?.clusterId).toBe(cluster);
+    expect((await client.admin.members()).lineage?.clusterId).toBe(cluster);
   });
 
   test('accept no write until a majority of them are voters, also after a restart @slow', async () => {
@@ -92,14 +92,14 @@ describe('nodes started with the same seed list', () => {
     }
 
     const waiting = follower.set('/waiting', 'x', 0);
-    const { nodeId } = await follower.home();
-    await client.changeMembership({ kind: 'promote', id: nodeId }, null);
+    const { nodeId } = await follower.admin.home();
+    await client.admin.changeMembership({ kind: 'promote', id: nodeId }, null);
     await waiting;
     expect(await client.get('/early')).toBe(null);
 
-    const marker = `/ctl/node/${(await client.home()).nodeId}/awaits-seeds`;
+    const marker = `/ctl/node/${(await client.admin.home()).nodeId}/awaits-seeds`;
     await until(async () => (await client.get(marker)) === null, 'the founder has seen its seeds');
-    await client.changeMembership({ kind: 'remove', id: nodeId }, null);
+    await client.admin.changeMembership({ kind: 'remove', id: nodeId }, null);
     await client.set('/alone-again', 'x', 0);
   });
 

@@ -7,15 +7,15 @@ test('an in-memory cluster starts with all its voters and survives the loss of i
   await using cluster = await startCluster(3, { secret: 'of the nodes' });
   const ids = cluster.nodes.map(({ id }) => id);
   const client = await cluster.connect();
-  const { membership } = await client.members();
+  const { membership } = await client.admin.members();
   expect([...membership.voters].sort()).toEqual([...ids].sort());
   await client.set('/a', 'before', 0);
-  const { leader } = await client.status();
+  const { leader } = await client.admin.status();
   const leading = cluster.nodes.find(({ id }) => id === leader);
   await leading?.stop();
   expect(await leading?.ended).toBeNull();
   await client.set('/a', 'after', -1);
-  const after = await client.members();
+  const after = await client.admin.members();
   expect([...after.membership.voters].sort()).toEqual(ids.filter((id) => id !== leader).sort());
   await client.close();
 });
@@ -27,7 +27,7 @@ test('a removed node rejoins with a new id and does not bootstrap a cluster @slo
   const id = node?.id ?? '';
   await client.admin.changeMembership({ kind: 'remove', id: nodeId(id) }, null);
   await until(() => node?.id !== id);
-  const { membership } = await client.members();
+  const { membership } = await client.admin.members();
   expect([...membership.addresses.keys()].sort()).toEqual(cluster.nodes.map((n) => n.id).sort());
   await client.close();
 });
@@ -65,7 +65,7 @@ test.each([1, 3])('%i stopped nodes start again and become voters @slow', async 
   for (const node of cluster.nodes) await node.stop();
   for (const node of cluster.nodes) await node.start();
   expect((await client.get('/a', { timeoutMs: 30_000 }))?.text()).toBe('kept');
-  const { voters } = (await client.members({ timeoutMs: 30_000 })).membership;
+  const { voters } = (await client.admin.members({ timeoutMs: 30_000 })).membership;
   expect([...voters].sort()).toEqual(cluster.nodes.map(({ id }) => id).sort());
 });
 

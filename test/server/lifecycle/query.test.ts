@@ -25,7 +25,7 @@ class Nodes {
       throw new ClusterError('ERR_WRONG_CLUSTER', `${address} belongs to another cluster`);
     this.open.add(address);
     return {
-      status: async () => ({ leader: kind === 'led' ? 'LLLLLLLLLLLLLLLL' : null }),
+      admin: { status: async () => ({ leader: kind === 'led' ? 'LLLLLLLLLLLLLLLL' : null }) },
       close: async () => void this.open.delete(address),
     } as unknown as Client;
   };

@@ -11,7 +11,10 @@ const lineage = (letter) => ({ clusterId: letter.repeat(16), epoch: 0 });
  * Starts a node of cluster A, which has `members` members, with `-a b:1`, an address of cluster B.
  */
 function check(members, lines) {
-  const client = { members: async () => ({ lineage: lineage('B') }), close: async () => {} };
+  const client = {
+    admin: { members: async () => ({ lineage: lineage('B') }) },
+    close: async () => {},
+  };
   const addresses = new Map(Array.from({ length: members }, (_, i) => [i, `a:${i}`]));
   const node = {
     id: nodeId('N'.repeat(16)),
@@ -50,7 +53,7 @@ async function checkForced({ stops = true, addressWhenListed = 'a:1', seeds = 'a
     [etcdSeedsFile, { body: utf8('a:1\nb:1') }],
   ]);
   const client = {
-    members: async () => ({ lineage: { ...lineage('B'), epoch: 1 } }),
+    admin: { members: async () => ({ lineage: { ...lineage('B'), epoch: 1 } }) },
     get: async (path) => files.get(path) ?? null,
     close: async () => {},
   };

@@ -55,7 +55,7 @@ async function surveyNodes(context: CommandContext): Promise<ClusterSurvey> {
 /** Returns true if a request to finish the upgrade would change the behaviour version. */
 async function wouldTakeEffect(context: CommandContext, client: Client): Promise<boolean> {
   // A replica forwards the request to the leader.
-  const health = await client.health();
+  const health = await client.admin.health();
   return (health.replica ? await getLeaderView(context) : health).upgradeWaits === true;
 }
 

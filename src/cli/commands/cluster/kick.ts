@@ -82,7 +82,7 @@ function requireNoPendingChange(health: Health): Health {
 async function remove(context: CommandContext, { id }: Member): Promise<void> {
   const client = await context.connect();
   try {
-    await client.changeMembership({ kind: 'remove', id }, null);
+    await client.admin.changeMembership({ kind: 'remove', id }, null);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     if (

@@ -22,8 +22,8 @@ Prints the id, address and level of each node. With --json: {"node": ID, "addres
     const level = text === null ? null : parseLevelArgument(text);
     if (nodeArgument === null) {
       const client = await context.connect();
-      const { nodeId, address } = await client.status();
-      await show(context, { id: nodeId, address }, await client.logLevel(level));
+      const { nodeId, address } = await client.admin.status();
+      await show(context, { id: nodeId, address }, await client.admin.logLevel(level));
       return status.done;
     }
     const { freshestHealth: view } = await surveyMembers(context);
@@ -47,7 +47,7 @@ async function setLevelAt(
   target: Pick<Member, 'id' | 'address'>,
   level: LogLevel | null,
 ): Promise<boolean> {
-  const work = (client: Client) => client.logLevel(level);
+  const work = (client: Client) => client.admin.logLevel(level);
   try {
     await show(context, target, await withNodeClient(context, target.address, work));
     return true;

@@ -32,7 +32,7 @@ function withoutCredentials({ loadTls, urls }: EtcdAccess): EtcdAccess {
 
 async function readsAnonymously({ context, target }: Sides): Promise<boolean> {
   const { tls } = await context.connectOptions();
-  const { address } = await target.client.health();
+  const { address } = await target.client.admin.health();
   const caFile = typeof tls === 'object' ? tls.caFile : undefined;
   try {
     const client = await connect({

@@ -80,7 +80,7 @@ async function waitForRevision(sides: Sides, revision: number): Promise<string> 
   const mirror = await sides.connectToMirror();
   const deadlineMs = performance.now() + limits.etcdMirrorLagMsMax;
   while ((await mirror.readRevision()) < revision && performance.now() < deadlineMs) {
-    const problem = (await sides.target.client.health()).etcdMirror?.problem;
+    const problem = (await sides.target.client.admin.health()).etcdMirror?.problem;
     if (problem !== null) return problem ?? 'the cluster is no longer a mirror';
     await delay(pollMs);
   }
@@ -120,7 +120,7 @@ async function findLasting({ target }: Sides, find: () => Promise<string[]>): Pr
   const deadlineMs = performance.now() + 3 * limits.etcdMirrorCheckMs;
   let lasting = await find();
   while (lasting.length > 0 && performance.now() < deadlineMs) {
-    if ((await target.client.health()).etcdMirror?.problem !== null) break;
+    if ((await target.client.admin.health()).etcdMirror?.problem !== null) break;
     await delay(recheckMs);
     const current = new Set(await find());
     lasting = lasting.filter((difference) => current.has(difference));

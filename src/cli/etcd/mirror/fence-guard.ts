@@ -93,7 +93,7 @@ export class FenceGuard {
       notify('warning: an alarm of the fence was disarmed; stop etcd, or the job that did this');
     // Once doozer is lost, the operator removes the whole fence to return to etcd.
     if ((await this.#fence.list()).own.length === 0) {
-      await target.client.rev();
+      await target.client.revision();
       await target.checkLineage();
     }
     await this.#fence.restore(this.#claim);

@@ -156,6 +156,6 @@ const getSilenceMsMax = (state: TargetState): number =>
 /** Returns a number that changes while another command works. One that is loading writes no reports. */
 async function readProgress({ target }: Sides, state: TargetState | null): Promise<number> {
   if (state?.kind !== 'loading') return state?.kind === 'mirror' ? state.recordRevision : 0;
-  const health = await target.client.health().catch(() => null);
+  const health = await target.client.admin.health().catch(() => null);
   return (health?.disk ?? health?.memory)?.usedBytes ?? 0;
 }

@@ -15,7 +15,7 @@ export async function describePlan(
 ): Promise<string[]> {
   const { endpoints, target } = sides;
   const { access } = await sides.connectToMirror();
-  const { alarms, clusterName } = await target.client.health();
+  const { alarms, clusterName } = await target.client.admin.health();
   const lockout = await findLockout(sides);
   const warnings = [
     ...alarms.map(({ cause }) => cause),

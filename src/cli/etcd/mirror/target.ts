@@ -42,11 +42,11 @@ export class MirrorTarget {
 
   static async open(context: CommandContext): Promise<MirrorTarget> {
     const client = await context.connect();
-    await client.rev();
-    const { etcd, replica } = await client.health();
+    await client.revision();
+    const { etcd, replica } = await client.admin.health();
     if (replica) throw new MirrorError('the node is a replica; connect to a member with -a');
     if (!etcd) throw toRejection({ kind: 'rejected', reason: 'notEnabled' });
-    const lineage = must((await client.members()).lineage, 'a serving cluster has an id');
+    const lineage = must((await client.admin.members()).lineage, 'a serving cluster has an id');
     const uri = parseUri(context.uri);
     const target = new MirrorTarget(client, lineage, (uri.kind === 'uri' && uri.secret) || '');
     await target.#checkVersion();
@@ -82,7 +82,7 @@ export class MirrorTarget {
 
   /** @throws MirrorError if another cluster or epoch now responds. */
   async checkLineage(): Promise<void> {
-    const { lineage } = await this.client.members();
+    const { lineage } = await this.client.admin.members();
     if (lineage !== null && !sameLineage(lineage, this.lineage))
       throw new MirrorError(
         'the doozer cluster was restored or replaced; check it, and start the command again',
@@ -92,7 +92,7 @@ export class MirrorTarget {
   async readState(): Promise<TargetState> {
     for (;;) {
       const before = await this.client.stat(etcdMirrorFile);
-      const { alarms, etcdMirror } = await this.client.health();
+      const { alarms, etcdMirror } = await this.client.admin.health();
       const file = await this.client.get(etcdMirrorFile);
       await this.checkLineage();
       // A health report is not linearizable, so it counts only between two reads that agree.

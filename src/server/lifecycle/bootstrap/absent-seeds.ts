@@ -43,7 +43,7 @@ export async function checkAbsentSeeds(
       options.timeoutMs,
       signal,
       async (client) => {
-        const { lineage } = await client.members(options);
+        const { lineage } = await client.admin.members(options);
         if (lineage === null || lineage.clusterId === clusterId) return null;
         // These reads fail unless the other cluster has a quorum.
         return querySeedRecord({ address: seed, client, epoch: lineage.epoch }, options);

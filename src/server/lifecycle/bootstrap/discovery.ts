@@ -195,7 +195,7 @@ export async function probeNode(
   try {
     const { belongs, ...identity } = await withGrowingTimeout(deps, queryTimeoutMs, (timeoutMs) =>
       queryNode(deps, nodeId, target, timeoutMs, signal, (client) =>
-        client.home({ timeoutMs, signal }),
+        client.admin.home({ timeoutMs, signal }),
       ),
     );
     return { kind: 'responded', ...identity, belongsToCluster: belongs };

@@ -45,7 +45,7 @@ async function setAddress(
   const { lineage } = node.view();
   await queryCluster(deps, node.id, { addresses, lineage }, async (client) => {
     if (!mayUpdateAddress(node)) return;
-    await client.changeMembership({ kind: 'setAddress', id: node.id, address }, null);
+    await client.admin.changeMembership({ kind: 'setAddress', id: node.id, address }, null);
     deps.logger.info({ address, before }, 'address changed');
   });
 }

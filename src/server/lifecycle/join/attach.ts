@@ -127,16 +127,16 @@ const join = (
     await checkMayJoin(deps, nodeId, client, { timeoutMs, signal });
     // Send the observed membership index, so that a delayed request cannot add the node again after
     // it has been removed.
-    const { membershipAt } = await client.members({ timeoutMs, signal });
+    const { membershipAt } = await client.admin.members({ timeoutMs, signal });
     if (lineage === null && options.memory && Number.isFinite(options.memory.quotaBytes)) {
       checkQuotas(
         options.memory,
-        await client.health({ timeoutMs, signal }),
+        await client.admin.health({ timeoutMs, signal }),
         getAdvice(options.program),
       );
     }
     const joiner = { nodeId, address, clusterName, lineage, seenAt: membershipAt.index };
-    return client.join(joiner, { timeoutMs, signal });
+    return client.admin.join(joiner, { timeoutMs, signal });
   });
 };
 

@@ -49,7 +49,7 @@ export async function checkMayJoin(
   if (initialEtcdData === undefined && !mustBeVacant) return;
   // This read is linearizable, so the membership below reflects a removal that has just returned.
   const roster = parseRoster((await client.get(rosterFile, call))?.body);
-  const { membership } = await client.members(call);
+  const { membership } = await client.admin.members(call);
   if (isMember(membership, self)) return;
   const findEntry = (id: NodeId) => roster.entries.find(({ nodeId }) => nodeId === id);
   const [occupant] =

@@ -91,7 +91,7 @@ async function leave(
   const removed = await confirmRemoved(deps, id, known, addresses, signal);
   if (removed !== null) return removed;
   await queryWithLeader(deps, id, { addresses, signal }, (client) =>
-    client.changeMembership({ kind: 'remove', id }, null, {
+    client.admin.changeMembership({ kind: 'remove', id }, null, {
       timeoutMs: scaleTimeout(deps, removeTimeoutMs),
       signal,
     }),

@@ -50,8 +50,8 @@ export const confirmRemoved = (
   queryWithLeader(deps, self, { addresses, signal }, async (client) => {
     const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
     // A linearizable read proves that the responding node is in the majority and up to date.
-    await client.rev({ timeoutMs });
-    const { membership, lineage } = await client.members({ timeoutMs });
+    await client.revision({ timeoutMs });
+    const { membership, lineage } = await client.admin.members({ timeoutMs });
     if (known !== null && (lineage === null || !sameLineage(known, lineage))) {
       throw new ClusterError(
         'ERR_WRONG_CLUSTER',
@@ -82,7 +82,7 @@ export async function mayClusterLackEntry(
   try {
     return await queryWithLeader(deps, self, { addresses, signal }, async (client) => {
       // A linearizable read brings the responding node up to date.
-      await client.rev(options);
+      await client.revision(options);
       const after = { epochId, index, term };
       const { outcome, committed } = await client.admin.entries(after, { ...options, bytesMax: 1 });
       return outcome === 'diverged' || committed.index < index;

@@ -208,7 +208,7 @@ export class ReplicaFeed implements PeerLinks {
     const { connect, node } = this.#deps;
     const client = await connect(address, this.#lifetime.signal);
     try {
-      const health = await client.health({ timeoutMs: queryTimeoutMs });
+      const health = await client.admin.health({ timeoutMs: queryTimeoutMs });
       const { life, nodeId, replicas } = health;
       if (nodeId === node().id) {
         const message = `${address} is this replica itself: name another node with --join`;
@@ -348,7 +348,7 @@ export class ReplicaFeed implements PeerLinks {
     try {
       // Most sources that are behind only lag, which a linearizable read rules out.
       const { signal } = this.#lifetime;
-      return (await client.rev({ timeoutMs: queryTimeoutMs, signal })) < revision;
+      return (await client.revision({ timeoutMs: queryTimeoutMs, signal })) < revision;
     } catch (error) {
       if (error instanceof ClusterError) return false;
       throw error;
@@ -429,7 +429,7 @@ export class ReplicaFeed implements PeerLinks {
    * Replaces the local state with the source's latest snapshot. @returns the snapshot's position.
    */
   async #loadSnapshot(client: Client): Promise<Position> {
-    const { lineage, membership } = await client.members({ timeoutMs: queryTimeoutMs });
+    const { lineage, membership } = await client.admin.members({ timeoutMs: queryTimeoutMs });
     this.#checkCluster(lineage, 'the source');
     const {
       bytes: size,

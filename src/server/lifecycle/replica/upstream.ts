@@ -36,7 +36,7 @@ export class ReplicaUpstream implements Upstream {
     this.#requests.request((client) => client.admin.relay(command));
 
   readonly fetchRevision: Upstream['fetchRevision'] = () =>
-    this.#requests.request((client) => client.rev());
+    this.#requests.request((client) => client.revision());
 
   readonly fetchAppliedIndex: Upstream['fetchAppliedIndex'] = () =>
     this.#requests.request((client) => client.admin.barrier());

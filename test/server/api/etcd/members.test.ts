@@ -118,13 +118,13 @@ test('a learner keeps its reserved id, and takes no empty slot until it is promo
   const native = await first.native();
   await native.set('/ctl/cal/1', '', 0);
   const { client, id } = await addNode(first, true);
-  await until(async () => (await native.members()).membership.parked.length === 1);
+  await until(async () => (await native.admin.members()).membership.parked.length === 1);
   expect((await list(client)).find((it) => it.id === id).isLearner).toBe(true);
   expect(await ownId(client)).toBe(id);
   await fails(client.put('a', 'b'), etcdErrors.notSupportedForLearner);
   expect((await client.call('range', { key: 'a', serializable: true })).count).toBe(0);
   await retry(() => client.call('memberPromote', { id }), etcdErrors.memberNotLearner);
-  expect((await native.members()).membership.voters).toHaveLength(2);
+  expect((await native.admin.members()).membership.voters).toHaveLength(2);
   await client.put('a', 'b');
 });
 
@@ -135,7 +135,7 @@ test.each(['the leader', 'itself'])(
     const native = await first.native();
     const { client, id } = await addNode(first, true);
     await (via === 'itself' ? client : first.grpc()).call('memberRemove', { id });
-    expect((await native.members()).membership.learners).toEqual([]);
+    expect((await native.admin.members()).membership.learners).toEqual([]);
   },
 );
 
@@ -150,7 +150,7 @@ describe('a reservation that is removed while its node joins', () => {
       first,
       listen,
       remove: () => client.call('memberRemove', { id: member.id }),
-      listLearners: async () => (await native.members()).membership.learners,
+      listLearners: async () => (await native.admin.members()).membership.learners,
     };
   }
 
@@ -189,7 +189,7 @@ test('a removed leader exits, and its address stays out until it is added again 
   await retry(() => client.call('memberRemove', { id: firstId }));
   await expect(first.daemon.stopped).rejects.toThrow('permanently removed');
   expect(await list(client)).toMatchObject([{ id }]);
-  expect((await (await node.native()).health()).emptySlots).toEqual([]);
+  expect((await (await node.native()).admin.health()).emptySlots).toEqual([]);
 
   const { address } = first.daemon;
   const restart = () => start({ listen: address }, { attach: [node.daemon.address] });
@@ -218,7 +218,9 @@ test('with one of three voters down, only that one can be removed', async () => 
   const natives = await Promise.all([nodes[0].native(), nodes[1].native()]);
   const isNoticed = ({ members, role }) =>
     role === 'leader' && members.some(({ silentMs }) => silentMs > limits.memberAvailableMs);
-  await until(async () => (await Promise.all(natives.map((it) => it.health()))).some(isNoticed));
+  await until(async () =>
+    (await Promise.all(natives.map((it) => it.admin.health()))).some(isNoticed),
+  );
   const client = nodes[0].grpc();
   await until(() =>
     client.call('memberRemove', { id: liveId }).then(

@@ -77,7 +77,7 @@ describe('the native protocol', () => {
     const status = cluster.node('A').status();
     const broken = { ...status, raft: { ...status.raft, role: Symbol() }, id: Symbol() };
     vi.spyOn(cluster.node('A'), 'status').mockReturnValueOnce(broken as never);
-    const both = await node.settle(Promise.allSettled([client.status(), client.get('/a')]));
+    const both = await node.settle(Promise.allSettled([client.admin.status(), client.get('/a')]));
     expect(both).toMatchObject([{ reason: { code: 'ERR_INTERNAL' } }, { status: 'fulfilled' }]);
     expect(node.lines).toHaveLength(1);
   });
@@ -149,7 +149,7 @@ describe('the apply loop of a real node', () => {
     const cluster = await Cluster.found();
     const node = new ServedNode(cluster);
     const client = node.client();
-    await node.settle(client.rev());
+    await node.settle(client.revision());
     const { files } = cluster.node('A').view();
     // Only apply changes the map.
     const spy = vi.spyOn(Object.getPrototypeOf(files.native), 'with').mockImplementation(boom);

@@ -36,7 +36,7 @@ it.each(['/service/web', '/service/web/*', '/service/web/a*', '/service/w*/**'])
       () => client.transact({ ifTrue: [del(weight)] }),
       () => client.transact({ ifFalse: [put(weight, '100')] }),
       () => client.set('/service/web/ab.weight/blocker', ''),
-      () => client.create('/service/web/ab.weight/', ''),
+      () => client.createNumbered('/service/web/ab.weight/', ''),
     ]) {
       await expect(attempt()).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
     }

@@ -39,8 +39,8 @@ async function start(name, backup, options = {}) {
     return code === 'ERR_STORE_UNREACHABLE' ? take(form) : code;
   };
   const conflict = async () =>
-    (await client.health()).alarms.find(({ name }) => name === 'backup-conflict');
-  const isCopying = async () => (await client.health()).backup.state === 'copying';
+    (await client.admin.health()).alarms.find(({ name }) => name === 'backup-conflict');
+  const isCopying = async () => (await client.admin.health()).backup.state === 'copying';
   return { node, client, take, conflict, isCopying };
 }
 

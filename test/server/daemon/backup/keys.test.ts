@@ -30,13 +30,17 @@ test('K2: keys issued through a follower and a replica while the store is unreac
   const post = ({ address }, count) =>
     fetch(`http://${address}/v1/keys/invoices?form=short&skip=10&n=${count}`, { method: 'POST' });
   const invoices = client.keys('invoices', { form: 'short', skip: 10 });
-  await until(async () => (await client.health()).backup.newestMs !== null, 'the backup has data');
+  await until(
+    async () => (await client.admin.health()).backup.newestMs !== null,
+    'the backup has data',
+  );
   expect(await invoices.next()).toBe(1);
 
   renameSync(url, `${url}.away`);
   expect(await (await post(follower, 5)).text()).toBe('2\n3\n4\n5\n6\n');
   await until(
-    async () => (await client.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
+    async () =>
+      (await client.admin.health()).alarms.some(({ name }) => name === 'keys-not-backed-up'),
     'the alarm is raised',
   );
   expect(await (await post(replica, 5)).text()).toBe('7\n8\n9\n10\n11\n');

@@ -61,7 +61,7 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   const { folder, backupStore, backup } = await createStore('store');
   const node = await nodes.start('a', { backup, minVoters: 1 });
   const client = await nodes.client(node);
-  const health = async () => (await client.health()).backup;
+  const health = async () => (await client.admin.health()).backup;
   await until(async () => (await health()).newestMs !== null, 'the backup has data');
   expect(await health()).toMatchObject({ store: folder, state: 'copying', trouble: null });
 
@@ -87,7 +87,7 @@ test("a node reports its backup's state, its errors, and that its cluster was re
     'the copier has found the successor',
   );
   await expect(client.set('/a', 'x', -1)).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
-  expect((await client.health()).alarms).toMatchObject([
+  expect((await client.admin.health()).alarms).toMatchObject([
     { name: 'superseded', cause: expect.stringContaining('started at b:1') },
   ]);
 });

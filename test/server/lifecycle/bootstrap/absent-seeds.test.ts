@@ -27,7 +27,7 @@ async function check({
   const membership = { voters: [], learners: [], addresses: new Map() };
   const state = { files, membership, lineage: { clusterId: 'B', epoch: 1 } };
   const client = {
-    members: async () => ({ lineage: clusterId && { clusterId, epoch: theirEpoch } }),
+    admin: { members: async () => ({ lineage: clusterId && { clusterId, epoch: theirEpoch } }) },
     get: async (path, { local }) => {
       if (!hasQuorum && !local) throw new ClusterError('ERR_NO_LEADER', 'no leader');
       if (path === rosterFile) return rosterAwaiting(theirAbsentSeed);

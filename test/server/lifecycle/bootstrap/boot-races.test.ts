@@ -156,7 +156,7 @@ class Candidate {
       await this.hop();
       return { nodeId, belongs: data !== null, seeds: [] };
     };
-    return { home, close };
+    return { admin: { home }, close };
   }
 }
 

@@ -11,7 +11,10 @@ async function findDoubt(address, seeds, nodeByAddress) {
   const connect = async ({ addresses, via }) => {
     const nodeId = { ...nodeByAddress, 'b:1': 'B' }[via ?? (await lookUp(addresses[0]))[0]];
     if (nodeId === null) throw new ClusterError('ERR_UNREACHABLE', 'no response');
-    return { home: async () => ({ nodeId, belongs: false, seeds }), close: async () => {} };
+    return {
+      admin: { home: async () => ({ nodeId, belongs: false, seeds }) },
+      close: async () => {},
+    };
   };
   const env = {
     clock,

@@ -10,7 +10,7 @@ import { idOf } from '../../../support/cluster.ts';
 function check(address: string, roster = {}) {
   const client = {
     get: async () => ({ body: utf8(JSON.stringify(roster)) }),
-    members: async () => ({ membership: soleMembership(idOf('A'), 'a:1') }),
+    admin: { members: async () => ({ membership: soleMembership(idOf('A'), 'a:1') }) },
   };
   const deps = {
     address,

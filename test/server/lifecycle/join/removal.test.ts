@@ -15,13 +15,15 @@ const self = nodeId('N'.repeat(16));
  */
 function ask(known, roster = {}) {
   const client = {
-    status: async () => ({ leader: 'L' }),
     get: async () => ({ body: utf8(JSON.stringify(roster)) }),
-    rev: async () => 1,
-    members: async () => ({
-      membership: { voters: ['L'], addresses: new Map([['L', 'b:1']]) },
-      lineage: lineage('B'),
-    }),
+    revision: async () => 1,
+    admin: {
+      status: async () => ({ leader: 'L' }),
+      members: async () => ({
+        membership: { voters: ['L'], addresses: new Map([['L', 'b:1']]) },
+        lineage: lineage('B'),
+      }),
+    },
     close: async () => {},
   };
   const deps = {

@@ -67,7 +67,7 @@ describe('a replica', () => {
     const { file, ageMs } = await scripted.done(client.read('/x', { local: true }));
     expect(decodeUtf8(file?.body ?? new Uint8Array())).toBe('by way of x');
     expect(ageMs).toBeLessThan(1000);
-    const { membership } = await scripted.done(scripted.client.members());
+    const { membership } = await scripted.done(scripted.client.admin.members());
     expect(membership.addresses.has(scripted.cluster.machines[0]?.nodeId as never)).toBe(true);
     expect([...membership.addresses.values()]).not.toContain('x:1');
     expect(scripted.cluster.findLeader()?.node?.status().peers).toHaveLength(2);
@@ -221,7 +221,7 @@ describe('a replica', () => {
     next.start(['x:1']);
     await scripted.until(() => next.isUp && sourceOf(next) === 'x:1');
     expect(next.node?.status().replica?.relayChain).toEqual([replica.nodeId]);
-    const { replicas } = await scripted.done(clientAt(scripted, 'x:1').health());
+    const { replicas } = await scripted.done(clientAt(scripted, 'x:1').admin.health());
     expect(replicas).toMatchObject([{ address: 'y:1' }]);
     scripted.cluster.net.block('b:1', 'x:1');
     scripted.cluster.net.block('a:1', 'x:1');

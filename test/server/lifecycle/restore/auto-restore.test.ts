@@ -26,7 +26,10 @@ const epochStates = async ({ backupStore }) =>
   (await findCluster(backupStore, 'prod')).epochs.map(({ state }) => state);
 
 /** Returns a `connect` function that reaches one node. */
-const reaching = (home) => async () => ({ home: async () => home, close: async () => {} });
+const reaching = (home) => async () => ({
+  admin: { home: async () => home },
+  close: async () => {},
+});
 
 test('if two clusters share its name, an empty node prints the command to restore one by id', async () => {
   const { clock, backupStore, copier } = await createBackupFixture();

@@ -170,7 +170,7 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
 });
 
 test.runIf(hasPrograms('openssl'))(
-  'the common name of a certificate identifies a client only with -tlsclients @slow',
+  'the common name of a certificate identifies a client only with --tls-client-auth @slow',
   async () => {
     const authority = new Authority(temporaryDirectory(), 'ca');
     const files = authority.create('node', '/CN=node', '127.0.0.1');

@@ -62,7 +62,7 @@ it('restores users and the enabled state from a backup', async () => {
   await enableAuth(lost.grpc());
   const operator = await lost.native('root:root-pw');
   const isCopied = async () => {
-    if (!(await operator.health()).backup?.newestMs) return false;
+    if (!(await operator.admin.health()).backup?.newestMs) return false;
     const [{ claim }] = (await findCluster(store, null)).epochs;
     const { state, values } = await restore(store, claim.lineage, { kind: 'newest' });
     await values.close();

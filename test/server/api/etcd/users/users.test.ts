@@ -18,7 +18,7 @@ it('ends the streams of a client that stops being an operator, before they see t
   const expectCutOff = async (secret: string, change: () => Promise<unknown>) => {
     const client = await node.native(secret);
     const outcome = client
-      .wait('/ctl/etcd-auth/**', (await client.rev()) + 1)
+      .wait('/ctl/etcd-auth/**', (await client.revision()) + 1)
       .catch((error) => error);
     await client.get('/ctl/etcd-auth/status');
     await change();
@@ -153,7 +153,7 @@ it('admits a node without a secret only at an address that root has added @slow'
   await root.call('memberAdd', { peerUrls: [`http://${listen}`], isLearner: true });
   const candidate = await connect({ addresses: attach, client: 'doozerd', sessionLengthMs: null });
   onTestFinished(() => candidate.close());
-  const [nodeId] = (await candidate.members()).membership.voters;
+  const [nodeId] = (await candidate.admin.members()).membership.voters;
   const move = {
     nodeId,
     address: listen,
@@ -161,7 +161,7 @@ it('admits a node without a secret only at an address that root has added @slow'
     lineage: null,
     seenAt: null,
   };
-  await expect(candidate.join(move)).rejects.toMatchObject(denied);
+  await expect(candidate.admin.join(move)).rejects.toMatchObject(denied);
   const learner = await startNode({ listen }, { attach });
   expect((await learner.grpc().call('userList', {}, root.headers)).users).toEqual([
     'alice',

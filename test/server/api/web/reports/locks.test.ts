@@ -38,10 +38,10 @@ test('recognises each kind of lock, and ignores files that only resemble one', a
   await client.lock('/lock/read', { lease });
   await client.readLock('/data', { lease });
   await client.readLock('/data', { lease });
-  await client.create('/data/write/', '', { lease });
-  await client.create('/data/read/', '', { lease });
+  await client.createNumbered('/data/write/', '', { lease });
+  await client.createNumbered('/data/read/', '', { lease });
   await call('PUT', `${node.address}/v1/tree/lock/curl?length=10m`, '', 'me');
-  await client.create('/jobs/', 'no lease');
+  await client.createNumbered('/jobs/', 'no lease');
   await client.set('/other/0000000000000001', 'not its revision', -1, { lease });
   const etcd = (route: string, body: object) =>
     call('POST', `${node.etcdAddress}/v3/${route}`, '', JSON.stringify(body));
