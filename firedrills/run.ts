@@ -28,15 +28,6 @@ const directory = new URL('.', import.meta.url);
 const names = readdirSync(directory)
   .filter((name) => existsSync(new URL(`${name}/drill.js`, directory)))
   .sort();
-/** The earlier names of drills, which the command line still accepts. */
-const aliases: ReadonlyMap<string, string> = new Map([
-  ['bounce', 'instant-restart'],
-  ['hostile', 'hostile-clients'],
-  ['immortal', 'supervised-program'],
-  ['moved', 'address-change'],
-  ['sizes', 'large-data'],
-  ['stand-in', 'etcd-installers'],
-]);
 /** Drills mostly wait, so `all` runs this many concurrently. */
 const concurrency = 2;
 const rows: SummaryRow[] = [];
@@ -187,8 +178,7 @@ async function main(selected: string, argv: readonly string[]): Promise<number> 
   return failed > 0 ? 1 : skipped > 0 ? skippedStatus : 0;
 }
 
-const [given = '', ...words] = process.argv.slice(2);
-const wanted = aliases.get(given) ?? given;
+const [wanted = '', ...words] = process.argv.slice(2);
 if (wanted !== 'all' && !names.includes(wanted)) {
   process.stderr.write(
     `usage: npm run drill -- NAME|all [--seconds N] [--seed N]\n  drills: ${names.join(' ')}\n`,

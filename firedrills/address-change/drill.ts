@@ -71,7 +71,7 @@ class MovingCluster {
     for (const nodeIndex of nodeIndexes) {
       const address = this.at[nodeIndex] ?? '';
       const data = join(this.#scratch.folder, `data-${nodeIndex}`);
-      const argv = ['-l', address, '-w', 'false', '-data', data, '-seed', this.at.join()];
+      const argv = ['-l', address, '-w', 'false', '--data-dir', data, '-seed', this.at.join()];
       this.#nodes[nodeIndex] = this.#scratch.doozerd(address, argv);
     }
   }
@@ -93,9 +93,9 @@ class MovingCluster {
           openTimeoutMs: 1000,
         });
         try {
-          await client.rev({ timeoutMs: 1000 });
+          await client.revision({ timeoutMs: 1000 });
           const id = await client.self();
-          const { voters, addresses, outgoing } = (await client.members()).membership;
+          const { voters, addresses, outgoing } = (await client.admin.members()).membership;
           const advertised = Buffer.from((await client.get(`/ctl/node/${id}/addr`))?.body ?? []);
           const votes =
             voters.length === 3 && outgoing === null && voters.some((voter) => voter === id);

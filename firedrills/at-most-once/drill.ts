@@ -29,7 +29,7 @@ export const drill: Drill = async (scratch, reporter, argv) => {
   const endpoints = await freeAddresses(voters.length + 1);
   const campaign = await startCluster(scratch, reporter, argv, endpoints);
   const { cluster, options } = campaign;
-  const baseline = await cluster.withClient(voters, (client) => client.rev());
+  const baseline = await cluster.withClient(voters, (client) => client.revision());
   const writers = [
     await startGoWriters(scratch, program, endpoints),
     await startLibraryWriters(scratch, cluster.addresses, options.seed),

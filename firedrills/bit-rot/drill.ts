@@ -46,7 +46,7 @@ export async function drill(
     args: timeoutArgs,
     prepare: (cluster) => {
       for (const nodeIndex of cluster.addresses.keys()) {
-        cluster.argsAt.set(nodeIndex, ['-data', dataDirectory(scratch, nodeIndex)]);
+        cluster.argsAt.set(nodeIndex, ['--data-dir', dataDirectory(scratch, nodeIndex)]);
       }
     },
     before: (campaign) => writeSnapshots(campaign),

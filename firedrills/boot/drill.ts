@@ -32,7 +32,7 @@ export async function drill(scratch: Scratch, reporter: Reporter, argv: readonly
   const { rounds, seed, ways } = parseOptions(argv);
   reporter.seed = seed;
   const random = createPrng(seed);
-  const bootPlan = await DrillCluster.plan(scratch, 1, '-c', 'names', '-data', 'none');
+  const bootPlan = await DrillCluster.plan(scratch, 1, '-c', 'names', '--data-dir', 'none');
   bootPlan.start(0);
   await bootPlan.waitUntilReady(0);
   for (const way of ways) {
@@ -202,7 +202,7 @@ class Round {
       `${this.#count} voters of "${this.#name}"`,
       withinMs,
       async () => {
-        const { lineage, membership } = await client.members();
+        const { lineage, membership } = await client.admin.members();
         const held = new Set<string>();
         let slots = 0;
         for await (const { body } of client.walk('/ctl/cal/*')) {
@@ -247,7 +247,7 @@ class Round {
 async function connectWhenJoined(address: string): Promise<Client> {
   const { value } = await until(`${address} to be in a cluster`, withinMs, async () => {
     const client = await connect({ addresses: [address], openTimeoutMs: 2000 });
-    const { belongs } = await client.home();
+    const { belongs } = await client.admin.home();
     if (belongs) return client;
     await client.close();
     return null;

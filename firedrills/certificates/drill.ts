@@ -71,7 +71,7 @@ const formatUri = (members: readonly TlsNode[], caFile: string): string =>
 
 const nodeArgs = ({ address, caFile, certFile, keyFile }: Omit<TlsNode, 'node'>) => [
   ...['-l', address, '-w', 'false'],
-  ...['-tlscert', certFile, '-tlskey', keyFile, '-tlsca', caFile],
+  ...['-tlscert', certFile, '-tlskey', keyFile, '--tls-ca', caFile],
 ];
 
 async function startThree(

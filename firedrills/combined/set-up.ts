@@ -5,20 +5,20 @@ import { Network } from '../support/network.ts';
 import { UsageError } from '../support/options.ts';
 import { type Scratch, top } from '../support/processes.ts';
 import { Program } from '../support/programs.ts';
-import { installArchive, installRelease, type Release, releases } from '../support/released.ts';
+import { installArchive, installRelease, latestRelease } from '../support/released.ts';
 import { exitWithParent } from '../support/run-inside.ts';
 import { Lan, portCount, productionSubnet } from './lan.ts';
 import { type Packages, Site } from './site.ts';
 
 /**
- * `name` is the version of a release or a file from `npm pack`. Without it, this repository is packed.
- * The other package is the latest release. For a release it is this repository, or with
- * `isOtherEarlier` the release before.
+ * `name` is the version of the latest release or a file from `npm pack`. Without it, this repository is packed.
+ * The other package is the latest release. If that is the one under test, the other is this repository, except
+ * with `isOtherReleased`.
  */
 export async function installPackages(
   scratch: Scratch,
   name: string | null,
-  { isOtherEarlier = false } = {},
+  { isOtherReleased = false } = {},
 ): Promise<Packages> {
   const [tested, other] = [join(scratch.folder, 'tested'), join(scratch.folder, 'other')];
   const installOwn = async (directory: string): Promise<string> => {
@@ -31,21 +31,19 @@ export async function installPackages(
     ).finish();
     return installArchive(top, directory, join(directory, readdirSync(directory)[0] ?? ''));
   };
-  const release = releases.find(({ version }) => version === name);
-  if (release !== undefined) {
-    const earlier = releases[releases.indexOf(release) - 1] ?? release;
+  if (name === latestRelease.version) {
     return {
-      tested: installRelease(top, tested, release),
-      other: isOtherEarlier ? installRelease(top, other, earlier) : await installOwn(other),
+      tested: installRelease(top, tested),
+      other: isOtherReleased ? installRelease(top, other) : await installOwn(other),
     };
   }
   if (name !== null && !(name.endsWith('.tgz') && existsSync(name)))
     throw new UsageError(
-      `--package ${name}: must be one of ${releases.map(({ version }) => version).join(', ')}, or a .tgz file from "npm pack"`,
+      `--package ${name}: must be ${latestRelease.version}, or a .tgz file from "npm pack"`,
     );
   return {
     tested: name === null ? await installOwn(tested) : installArchive(top, tested, name),
-    other: installRelease(top, other, releases.at(-1) as Release),
+    other: installRelease(top, other),
   };
 }
 

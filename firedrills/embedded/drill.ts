@@ -92,13 +92,13 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   /** Returns the current leader and term. */
   const getLeader = async () => {
     const { value } = await until('a leader', 10_000, async () => {
-      const { leader, term } = await observer.status();
+      const { leader, term } = await observer.admin.status();
       return leader === null ? null : { leader, term };
     });
     return value;
   };
   await until('three voters', 30_000, async () => {
-    const { membership } = await observer.members();
+    const { membership } = await observer.admin.members();
     return membership.voters.length === 3 ? true : null;
   });
   const findProgram = (id: string): Program => {

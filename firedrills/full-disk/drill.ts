@@ -38,7 +38,7 @@ export async function drill(
     voters,
     prepare: (cluster) => {
       for (const [nodeIndex, disk] of disks.entries()) {
-        cluster.argsAt.set(nodeIndex, ['-data', disk.data]);
+        cluster.argsAt.set(nodeIndex, ['--data-dir', disk.data]);
         if (release !== undefined) cluster.releaseAt.set(nodeIndex, release);
       }
     },

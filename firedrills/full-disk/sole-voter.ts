@@ -75,7 +75,7 @@ export async function runScenario(
   release: string | undefined,
 ): Promise<void> {
   const disk = new SmallDisk(scratch, scenario.fileSystem, scenario.mountOptions);
-  const cluster = await DrillCluster.plan(scratch, 1, '-data', disk.data);
+  const cluster = await DrillCluster.plan(scratch, 1, '--data-dir', disk.data);
   if (release !== undefined) cluster.releaseAt.set(0, release);
   const node = new SoleVoter(cluster, disk);
   try {
@@ -135,7 +135,7 @@ class SoleVoter {
     const started = this.#cluster.start(0);
     this.#process = started;
     await until('the node to serve or exit', 10_000, () =>
-      started.isRunning ? this.#withClient((client) => client.rev()) : 0,
+      started.isRunning ? this.#withClient((client) => client.revision()) : 0,
     );
     expect(started.isRunning, 'the node starts');
   }

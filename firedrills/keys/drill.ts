@@ -46,7 +46,7 @@ export async function drill(
 
   const partMs = (seconds * 1000) / 4;
   let faults = await injectFaults(cluster, nodes, oldNodes, random, nowMs() + partMs);
-  const revision = await cluster.withClient(oldNodes, (client) => client.rev());
+  const revision = await cluster.withClient(oldNodes, (client) => client.revision());
   const oldMs = nowMs();
   faults += await injectFaults(cluster, nodes, oldNodes, random, nowMs() + partMs);
 

@@ -53,7 +53,7 @@ export async function drill(
     acknowledged: 0,
   }));
   const restart = async (): Promise<Doozerd> => {
-    const args = ['-l', address, '-w', 'false', '-data', data];
+    const args = ['-l', address, '-w', 'false', '--data-dir', data];
     const node = scratch.doozerd(address, args);
     await verify(address, writers, files);
     return node;

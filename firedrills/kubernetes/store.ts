@@ -75,7 +75,7 @@ export class Store {
       ...['-c', clusterName, '-l', address, '-seed', addresses.join(), '-w', 'false'],
       ...['-etcd', `${hosts[nodeIndex]}:${etcdPort}`, '-backup', this.#backupDirectory],
       ...['--restore-wait', '3s'],
-      ...['-tlscert', certFile, '-tlskey', keyFile, '-tlsca', caFile, '-tlsclients'],
+      ...['-tlscert', certFile, '-tlskey', keyFile, '--tls-ca', caFile, '--tls-client-auth'],
     ];
     if (this.#proxy)
       argv.push('--etcd-metrics', `http://${hosts[nodeIndex]}:${this.#proxy.checkPort}`);

@@ -124,7 +124,7 @@ async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Pr
   await c.kill();
   await write(client, scenario, 2 * count, (i) => `/data/${names[i % count]}`);
   const restarted = cluster.start(2);
-  await caughtUp(cluster, await client.rev());
+  await caughtUp(cluster, await client.revision());
   const isBySnapshot = restarted.output.includes('snapshot installed');
   expect(
     isBySnapshot,
@@ -208,7 +208,7 @@ async function caughtUp(cluster: DrillCluster, revision: number): Promise<void> 
       `${cluster.address(nodeIndex)} to reach revision ${revision}`,
       waitMaxMs,
       async () => {
-        const status = await cluster.withClient([nodeIndex], (client) => client.status());
+        const status = await cluster.withClient([nodeIndex], (client) => client.admin.status());
         return status.revision >= revision ? true : null;
       },
       200,

@@ -180,9 +180,9 @@ function planDoozer(
       server.certFile,
       '-tlskey',
       server.keyFile,
-      '-tlsca',
+      '--tls-ca',
       server.caFile,
-      '-tlsclients',
+      '--tls-client-auth',
     );
   const cluster = DrillCluster.at(scratch, addresses, ...args);
   for (const [index, machine] of machinesBySide.doozer.entries()) {

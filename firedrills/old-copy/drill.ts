@@ -28,7 +28,7 @@ export function drill(
     voters,
     prepare: (cluster) => {
       for (const nodeIndex of cluster.addresses.keys()) {
-        cluster.argsAt.set(nodeIndex, ['-data', dataDirectory(scratch, nodeIndex)]);
+        cluster.argsAt.set(nodeIndex, ['--data-dir', dataDirectory(scratch, nodeIndex)]);
       }
     },
     faults,

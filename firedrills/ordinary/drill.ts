@@ -61,7 +61,7 @@ export const drill: Drill = async (scratch, reporter, argv) => {
     reporter.seed = seed;
     reporter.log(`seed ${seed}`);
   }
-  const packages = await installPackages(scratch, release, { isOtherEarlier: true });
+  const packages = await installPackages(scratch, release, { isOtherReleased: true });
   const network = Network.make(portCount, undefined, productionSubnet, true);
   scratch.atEnd(async () => network.remove());
   const job: Job = { network: network.name, packages, steps };

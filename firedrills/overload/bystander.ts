@@ -25,7 +25,7 @@ const readNodeCpuMs = (): number =>
 async function startNative(): Promise<Round> {
   const client = await connect({ addresses: [`${host}:${ports.main}`] });
   const lease = await client.grant(leaseSeconds * 1000);
-  const watch = client.watch(`/${name}`, { from: (await client.rev()) + 1 });
+  const watch = client.watch(`/${name}`, { from: (await client.revision()) + 1 });
   const events = watch[Symbol.asyncIterator]();
   return async () => {
     const revision = await client.set(`/${name}`, 'alive', { ...patient, lease });

@@ -21,7 +21,7 @@ const leakFactor = 35;
 const connectBatch = 200;
 
 async function connect({ target, call, connections }: Load, count: number): Promise<void> {
-  const revision = await target.client.rev(patient);
+  const revision = await target.client.revision(patient);
   for (let left = count; left > 0; left -= connectBatch) {
     const batch = times(Math.min(left, connectBatch), () => call.connect(target.ports, revision));
     connections.push(...(await Promise.all(batch)));

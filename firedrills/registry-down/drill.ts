@@ -173,7 +173,7 @@ class Registry {
   async #startNodes(): Promise<void> {
     this.#nodes = this.#nodeIndexes.map((nodeIndex) => this.#cluster.start(nodeIndex));
     const { tookMs } = await until('the cluster to respond', withinMs, () =>
-      this.#cluster.withClient(this.#nodeIndexes, (client) => client.rev()),
+      this.#cluster.withClient(this.#nodeIndexes, (client) => client.revision()),
     );
     this.#reporter.log(`all nodes were started, and respond after ${tookMs} ms`);
   }

@@ -79,7 +79,7 @@ async function verifyReplica(cluster: DrillCluster, nodeIndex: number): Promise<
   const { value: revision } = await until(
     `the replica at ${cluster.address(nodeIndex)}`,
     30_000,
-    () => cluster.withClient([nodeIndex], (client) => client.rev()),
+    () => cluster.withClient([nodeIndex], (client) => client.revision()),
   );
   const [own, theirs] = await Promise.all(
     [nodeIndex, 0].map((each) =>

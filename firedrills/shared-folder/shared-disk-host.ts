@@ -25,7 +25,7 @@ export class SharedDiskHost {
 
   /** Starts a node on `directory`. Send signals to the pid that `nodePid` returns. */
   start(directory: string): Doozerd {
-    const args = ['-l', `127.0.0.1:${port}`, '-w', 'false', '-data', directory];
+    const args = ['-l', `127.0.0.1:${port}`, '-w', 'false', '--data-dir', directory];
     const label = `${this.#machine.name}-${++this.#starts}`;
     return this.#scratch.doozerd(label, args, this.#machine.enter('-p', '-m', '-u', '-n'));
   }

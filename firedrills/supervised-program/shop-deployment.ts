@@ -215,7 +215,7 @@ export class ShopDeployment {
       : createFallbackServer(this.#scratch, disk);
     this.#servers[nodeIndex] = server;
     this.#cluster.viaAt.set(nodeIndex, server.via);
-    this.#cluster.argsAt.set(nodeIndex, ['-data', 'node']);
+    this.#cluster.argsAt.set(nodeIndex, ['--data-dir', 'node']);
     this.#cluster.start(nodeIndex);
     const argv = [
       ...['run', '-one', '-length', `${lengthMs}ms`, '-state', 'state'],
@@ -239,7 +239,9 @@ export class ShopDeployment {
     const everyMs = 200;
     const vote = async () => {
       const ids = await Promise.all(nodeIndexes.map((nodeIndex) => cluster.id(nodeIndex)));
-      const { membership } = await cluster.withClient(nodeIndexes, (client) => client.members());
+      const { membership } = await cluster.withClient(nodeIndexes, (client) =>
+        client.admin.members(),
+      );
       const { voters } = membership;
       return voters.length === ids.length && ids.every((id) => voters.some((one) => one === id))
         ? true

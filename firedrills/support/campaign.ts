@@ -100,7 +100,7 @@ export class Campaign {
 
   async startLoad(clients = clientsByDefault): Promise<void> {
     const client = await connect({ addresses: this.addresses });
-    this.#baseline = await client.rev();
+    this.#baseline = await client.revision();
     await client.close();
     const { addresses, recorder } = this;
     const { seed } = this.options;
@@ -258,7 +258,7 @@ export class Campaign {
     try {
       for (let slot = 1; slot < voters; slot++) await client.set(`/ctl/cal/${slot}`, '', 0);
       await until('all slots to be filled', 30_000, async () => {
-        const { membership } = await client.members();
+        const { membership } = await client.admin.members();
         return membership.voters.length === voters && membership.outgoing === null ? true : null;
       });
     } finally {

@@ -120,7 +120,7 @@ export class DrillCluster {
   /** Waits until the node serves a linearizable read. */
   async waitUntilReady(nodeIndex: number, withinMs = 30_000): Promise<void> {
     await until(`the node at ${this.address(nodeIndex)} to respond`, withinMs, () =>
-      this.withClient([nodeIndex], (client) => client.rev()),
+      this.withClient([nodeIndex], (client) => client.revision()),
     );
   }
 
@@ -177,8 +177,8 @@ export class DrillCluster {
     });
     try {
       const { value } = await until('a leader', 30_000, async () => {
-        const { leader } = await client.status();
-        const { membership } = await client.members();
+        const { leader } = await client.admin.status();
+        const { membership } = await client.admin.members();
         const address = leader === null ? undefined : membership.addresses.get(leader);
         const nodeIndex = this.addresses.indexOf(address ?? '');
         return nodeIndex < 0 ? null : nodeIndex;

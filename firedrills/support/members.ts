@@ -14,7 +14,7 @@ export type MemberAddresses = {
 
 /** Returns the addresses of the voters and learners. @throws during a membership change. */
 export async function getMemberAddresses(client: Client): Promise<MemberAddresses> {
-  const { membership } = await client.members();
+  const { membership } = await client.admin.members();
   if (membership.outgoing !== null) throw new Error('a membership change is in progress');
   const addressOf = (id: (typeof membership.voters)[number]) => membership.addresses.get(id) ?? '';
   return {
@@ -33,7 +33,7 @@ export async function waitForVoters(
   voters: number,
 ): Promise<number> {
   const { tookMs } = await until(`${voters} running nodes to be voters`, withinMs, async () => {
-    const { voters: now } = (await client.members()).membership;
+    const { voters: now } = (await client.admin.members()).membership;
     if (now.length !== voters) return null;
     // A node that lost its data returns at the same address with a new id, while its old id is
     // still a voter.

@@ -39,7 +39,7 @@ export async function drill(
   nodes = await restartEmpty(scratch, cluster, reporter, files);
   await until('one cluster of three', 30_000, () =>
     cluster.withClient([0], async (client) => {
-      const { membership } = await client.members();
+      const { membership } = await client.admin.members();
       return membership.addresses.size === nodeIndexes.length ? true : null;
     }),
   );
@@ -166,7 +166,7 @@ async function restartEmpty(
   const nodes = nodeIndexes.map((nodeIndex) => cluster.start(nodeIndex));
   // Any node may be the first to serve. The others join it.
   await until('the cluster to respond', timeoutMs, () =>
-    cluster.withClient(nodeIndexes, (client) => client.rev()),
+    cluster.withClient(nodeIndexes, (client) => client.revision()),
   );
   const took = Math.round(nowMs() - startMs);
   reporter.result(`all data directories lost: restored ${files} files ${took} ms after the start`);

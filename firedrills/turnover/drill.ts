@@ -66,7 +66,9 @@ class Group {
   /** Returns the indexes of the voters, or none during a change. */
   async listVoters(): Promise<number[]> {
     const { cluster } = this;
-    const { membership } = await cluster.withClient(this.indexes, (client) => client.members());
+    const { membership } = await cluster.withClient(this.indexes, (client) =>
+      client.admin.members(),
+    );
     const { addresses, outgoing, voters } = membership;
     return outgoing ? [] : voters.map((id) => cluster.addresses.indexOf(addresses.get(id) ?? ''));
   }
@@ -111,7 +113,7 @@ async function bootstrap(group: Group, reporter: Reporter): Promise<void> {
   for (const [index, { address, logFile }] of group.running) {
     const hasReason = () => readFileSync(logFile, 'utf8').includes('set --seed-count') || null;
     await until(`${address} to ask for --seed-count`, withinMs, hasReason);
-    const { belongs } = await group.cluster.withClient([index], (client) => client.home());
+    const { belongs } = await group.cluster.withClient([index], (client) => client.admin.home());
     expect(!belongs, `${address} has no cluster`);
   }
   await group.stop(first, 'SIGKILL');

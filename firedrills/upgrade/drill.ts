@@ -5,7 +5,7 @@ import { runChecked } from '../support/checked-drill.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { freeAddresses, type Scratch, top } from '../support/processes.ts';
 import { findProgram } from '../support/programs.ts';
-import { installRelease, type Release, releasedLibrary, releases } from '../support/released.ts';
+import { installRelease, latestRelease, releasedLibrary } from '../support/released.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 import { EtcdLoad } from './etcd-load.ts';
@@ -16,30 +16,13 @@ export const drillPlan: DrillPlan = {
   timeoutMs: standardTimeoutMs,
 };
 
-/** The first behaviour version with the etcd API. */
-const etcdVersion = 4;
-
 export async function drill(
   scratch: Scratch,
   reporter: Reporter,
   argv: readonly string[],
 ): Promise<void> {
-  for (const release of releases) {
-    reporter.log(`upgrading from ${release.version}`);
-    await upgradeFrom(release, scratch, reporter, argv);
-    await Promise.all(scratch.nodes.map((node) => node.kill()));
-  }
-}
-
-async function upgradeFrom(
-  release: Release,
-  scratch: Scratch,
-  reporter: Reporter,
-  argv: readonly string[],
-): Promise<void> {
-  const released = installRelease(top, join(scratch.folder, release.version), release);
-  const etcdctl =
-    release.behaviourVersion >= etcdVersion ? findProgram('etcdctl', "Debian's etcd-client") : null;
+  const released = installRelease(top, join(scratch.folder, 'released'));
+  const etcdctl = findProgram('etcdctl', "Debian's etcd-client");
   const endpoints = await freeAddresses(3);
   await runChecked(scratch, reporter, argv, {
     name: 'upgrade',
@@ -47,18 +30,15 @@ async function upgradeFrom(
     prepare: ({ releaseAt, argsAt }) => {
       for (const [nodeIndex, endpoint] of endpoints.entries()) {
         releaseAt.set(nodeIndex, released);
-        if (etcdctl !== null) argsAt.set(nodeIndex, ['--etcd', endpoint]);
+        argsAt.set(nodeIndex, ['--etcd', endpoint]);
       }
     },
     faults: async (campaign) => {
       const program = await startProgram(released, campaign.addresses);
-      const etcd =
-        etcdctl === null
-          ? null
-          : await EtcdLoad.start(scratch, release.version, etcdctl, endpoints);
+      const etcd = await EtcdLoad.start(scratch, latestRelease.version, etcdctl, endpoints);
       await rollingUpgrade(campaign, released);
-      await finish(campaign, release);
-      if (etcd !== null) reporter.result(await etcd.finish());
+      await finish(campaign);
+      reporter.result(await etcd.finish());
       const count = await program.stop();
       reporter.result(`${count} requests of the released library, none failed`);
       expectNoFailures(campaign);
@@ -82,11 +62,11 @@ async function rollingUpgrade(campaign: Campaign, released: string): Promise<voi
  * Finishes the upgrade. Afterwards a rollback is impossible, and releases without the new behaviour
  * version are rejected.
  */
-async function finish(campaign: Campaign, release: Release): Promise<void> {
+async function finish(campaign: Campaign): Promise<void> {
   const doozer = (...argv: string[]) => campaign.cluster.doozer(campaign.nodeIndexes, argv);
   await until('doozer status to report whether the upgrade must be finished', 10_000, async () => {
     const { stdout } = await doozer('-json', 'status');
-    return JSON.parse(stdout).upgradeWaits === release.behaviourVersion < newestVersion
+    return JSON.parse(stdout).upgradeWaits === latestRelease.behaviourVersion < newestVersion
       ? true
       : null;
   });

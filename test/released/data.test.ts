@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, it, onTestFinished } from 'vitest';
-import { releases } from '../../firedrills/support/released.ts';
 import { rejectUnknownOptions } from '../support/options.ts';
 import { hasPrograms } from '../support/programs.ts';
 import { isNightly, isQuick } from '../support/scale.ts';
+import { isTonight, releases } from './releases.ts';
 import { SampleSandbox } from './sample-support.ts';
 import { checks as earlierChecks } from './samples.ts';
 import { checks as checksOf040 } from './samples-0.4.ts';
@@ -16,7 +16,6 @@ import { checks as checksOf070 } from './samples-0.7.ts';
 import { checks as runChecksOf070 } from './samples-0.7-runs.ts';
 import { checks as checksOf080 } from './samples-0.8.ts';
 import { checks as agentChecksOf080 } from './samples-0.8-agents.ts';
-import { latest, pickReleases } from './selection.ts';
 import { Sandbox } from './support.ts';
 
 const allChecks = [
@@ -56,7 +55,7 @@ function hasSamples(release, { needs, since }) {
 
 function isSelected(release, check) {
   const isLatest = release === releases.findLast((other) => hasSamples(other, check));
-  if (isNightly && (isLatest || pickReleases(latest).includes(release))) return true;
+  if ((isNightly && isLatest) || isTonight(release)) return true;
   if (isQuick) return isLatest && check.isMain;
   if (check.isSlow || isLarge(release, check)) return false;
   // Only the earliest releases have a small sample with a snapshot and a log after it.

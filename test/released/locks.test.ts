@@ -1,23 +1,20 @@
 // @slow
-// The locks of this release and of each earlier one exclude each other, on the nodes of both.
+// The locks of this build and of the latest release exclude each other, on the nodes of both.
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { eventually } from '../support/until.ts';
-import { latest, pickReleases } from './selection.ts';
 import { connectReleased, patienceMs, Sandbox } from './support.ts';
 
-describe.each(pickReleases(latest))('a lock shared with a client of $version', ({ version }) => {
-  it.for([version, 'current'])(
-    'has one holder at a time, in arrival order, on a node of %s',
+describe('a lock shared with a client of the latest release', () => {
+  it.for(['released', 'current'])(
+    'has one holder at a time, in arrival order, on a %s node',
     async (nodeVersion, { expect, onTestFinished }) => {
       const sandbox = new Sandbox();
       onTestFinished(() => sandbox.remove());
       const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-      sandbox.start(nodeVersion, `doozerd -l ${address} -w false -data data`);
-      await sandbox.client(address);
-      // This client connects to a node that is ready, and so learns its behaviour version.
+      sandbox.start(nodeVersion, `doozerd -l ${address} -w false --data-dir data`);
       const current = await sandbox.client(address);
-      const released = await connectReleased(sandbox.install(version), [address]);
+      const released = await connectReleased(sandbox.install('released'), [address]);
       onTestFinished(() => released.close());
 
       const tokens = [];
@@ -40,7 +37,6 @@ describe.each(pickReleases(latest))('a lock shared with a client of $version', (
       expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
       expect([tokens.length, await current.stat('/lock')]).toEqual([20, null]);
 
-      if (released.semaphore === undefined) return;
       const permits = [
         await current.semaphore('/s', 2, { lengthMs: patienceMs }),
         await released.semaphore('/s', 2, { lengthMs: patienceMs }),

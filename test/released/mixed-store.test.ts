@@ -1,7 +1,7 @@
 // @slow
 // 0.2.0 accepted unencrypted objects in an encrypted store. They are now rejected until an operator encrypts them.
 
-import { rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../support/until.ts';
 import { Sandbox } from './support.ts';
@@ -12,6 +12,7 @@ let sandbox;
 // The tests change different stores.
 beforeAll(() => {
   sandbox = new Sandbox().unpack('0.2.0', 'folders.tgz', ['*store-*', '*keep-*']);
+  sandbox.unpack('0.2.0', 'mixed-store.tgz');
 });
 afterEach(() => sandbox.stop());
 afterAll(() => sandbox.remove());
@@ -29,21 +30,16 @@ async function migrate(store) {
 it('a backup that was started without encryption and given a key later is readable only after `backup encrypt`', async () => {
   const refused = (reason) => ({ code: 2, out: '', err: expect.stringMatching(reason) });
   expect(await encrypt(`${key} -yes store-plain`)).toMatchObject(refused(/is not encrypted/));
-  rmSync(sandbox.path('store-plain/doozer-backup'));
-  await sandbox.run('0.2.0', `doozer backup init ${key} store-plain`);
-  const read = (version) =>
-    sandbox.run(version, `doozer backup get ${key} store-plain /store-plain/moment`);
-  expect(await read('0.2.0')).toMatchObject({ out: 'late' });
-  expect(await read('current')).toMatchObject(refused(rejection));
+  const read = () =>
+    sandbox.run('current', `doozer backup get ${key} store-mixed /store-plain/moment`);
+  expect(await read()).toMatchObject(refused(rejection));
 
   writeFileSync(sandbox.path('other.key'), 'x'.repeat(32));
-  expect(await encrypt('-backup-key other.key -yes store-plain')).toMatchObject(
+  expect(await encrypt('-backup-key other.key -yes store-mixed')).toMatchObject(
     refused(/is encrypted with key/),
   );
-  await migrate('store-plain');
-  for (const version of ['current', '0.2.0']) {
-    expect(await read(version)).toMatchObject({ code: 0, out: 'late' });
-  }
+  await migrate('store-mixed');
+  expect(await read()).toMatchObject({ code: 0, out: 'late' });
 });
 
 it('a -keep directory that was saved without encryption and given a key later is loaded only after `backup encrypt`', async () => {

@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { expect } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { releases } from '../../firedrills/support/released.ts';
 import { EtcdReader } from './etcd-data.ts';
+import { releases } from './releases.ts';
 import { Sandbox } from './support.ts';
 
 export const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
@@ -75,7 +75,7 @@ export class SampleSandbox extends Sandbox {
 
   /** Starts a current node and returns a client of it. */
   async open(cluster, port, folder, flags = '') {
-    let line = `doozerd -c ${cluster} -l 127.0.0.1:${port} -w false -data ${folder}${flags}`;
+    let line = `doozerd -c ${cluster} -l 127.0.0.1:${port} -w false --data-dir ${folder}${flags}`;
     if (this.hasEtcd && folder !== 'lone') {
       this.etcdAddresses.set(port, `127.0.0.1:${(await freePorts(1))[0]}`);
       line += ` --etcd ${this.etcdAddresses.get(port)}`;

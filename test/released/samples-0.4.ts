@@ -131,7 +131,7 @@ sample(
     const flags = ' --backup store-objected --restore-wait 3s';
     const barred = sandbox.start(
       'current',
-      `doozerd -c guarded -l 127.0.0.1:15168 -w false -data barred${flags}`,
+      `doozerd -c guarded -l 127.0.0.1:15168 -w false --data-dir barred${flags}`,
     );
     await eventually(() => expect(barred.output).toContain('has objected to a restore'));
     await barred.stop();

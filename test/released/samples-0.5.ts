@@ -84,7 +84,9 @@ sample(
   async (sandbox) => {
     const [port] = await freePorts(1);
     const options = `-c changes -l 127.0.0.1:${port}`;
-    expect(await sandbox.run('current', `doozerd ${options} -data half-restored`)).toMatchObject({
+    expect(
+      await sandbox.run('current', `doozerd ${options} --data-dir half-restored`),
+    ).toMatchObject({
       code: 1,
       err: expect.stringContaining('doozerd restore half-restored --from store-changes'),
     });

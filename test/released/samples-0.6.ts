@@ -70,11 +70,13 @@ sample(
   'one of three nodes serves local reads from its recorded commits',
   { needs: ['29146'] },
   async (sandbox) => {
-    sandbox.start('current', 'doozerd -c released -l 127.0.0.1:29146 -w false -data 29146');
+    sandbox.start('current', 'doozerd -c released -l 127.0.0.1:29146 -w false --data-dir 29146');
     const client = await sandbox.connect('127.0.0.1:29146');
     const file = await eventually(() => client.get('/config/key-1', { local: true }));
     expect(file.text()).toBe('value 1');
-    const commitIndex = { '0.6.0': 1347, '0.7.0': 1344, '0.8.0': 1345 }[sandbox.version];
+    const commitIndex = { '0.6.0': 1347, '0.7.0': 1344, '0.8.0': 1345, '0.9.0': 1345 }[
+      sandbox.version
+    ];
     expect(await client.admin.status()).toMatchObject({ commitIndex });
   },
 );

@@ -201,7 +201,8 @@ sample(
   { needs: ['counted-15188', 'counted-15189'], isSlow: true },
   async (sandbox) => {
     const start = (port) => {
-      sandbox.start('current', `doozerd ${sandbox.read(`counted-${port}.flags`).trim()} -w false`);
+      const flags = sandbox.read(`counted-${port}.flags`).trim().replace(' -data ', ' --data-dir ');
+      sandbox.start('current', `doozerd ${flags} -w false`);
       return sandbox.connect(`127.0.0.1:${port}`);
     };
     const voter = await start(15189);

@@ -20,7 +20,7 @@ const openLinked = (sandbox, directory, store) =>
   sandbox.open('linked', 15190, directory, store ? ` --backup ${store}` : '');
 
 function expectLog(sandbox, directory, store, pattern) {
-  const line = `doozerd -c linked -l 127.0.0.1:15190 -w false -data ${directory} --backup ${store}`;
+  const line = `doozerd -c linked -l 127.0.0.1:15190 -w false --data-dir ${directory} --backup ${store}`;
   const node = sandbox.start('current', line);
   return eventually(() => expect(node.output).toMatch(pattern));
 }
@@ -150,7 +150,7 @@ async function queryIsolated(sandbox, script, host, call) {
   const shell = `
     ip link set lo up
     doozerd=$1
-    start() { "$0" "$doozerd" -c wildcard -w false -data "$1" -l "$2:15194" >&2 & }
+    start() { "$0" "$doozerd" -c wildcard -w false --data-dir "$1" -l "$2:15194" >&2 & }
     ${script}
     "$0" --input-type=module -e "$2"`;
   const args = ['sh', '-ec', shell, process.execPath, join(top, 'bin/doozerd.js'), program];

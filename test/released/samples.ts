@@ -62,7 +62,7 @@ sample(
     await other.admin.finishUpgrade();
     await client.set('/after', 'x');
     expect(await other.get('/after')).toMatchObject({ by });
-    expect(await client.health()).toMatchObject({ upgradeWaits: false });
+    expect(await client.admin.health()).toMatchObject({ upgradeWaits: false });
     await expectEtcdData();
     if (sandbox.hasEtcd) await sandbox.expectHeldLocks(client, ports[0]);
   },
@@ -94,7 +94,7 @@ function startStored(sandbox, configFile, flags, port) {
 }
 
 function openFull(sandbox) {
-  startStored(sandbox, 'full.yaml', '-data full', 15150);
+  startStored(sandbox, 'full.yaml', '--data-dir full', 15150);
   return sandbox.client('127.0.0.1:15150');
 }
 
@@ -173,7 +173,7 @@ sample(
   { ...withSecret, needs: ['replica', 'full'] },
   async (sandbox) => {
     const address = '127.0.0.1:15151';
-    startStored(sandbox, 'replica.json', '-replica -a 127.0.0.1:15150 -data replica', 15151);
+    startStored(sandbox, 'replica.json', '-replica -a 127.0.0.1:15150 --data-dir replica', 15151);
     await eventually(async () => {
       const own = await connect({ addresses: [address], onlyThese: true, secret });
       const file = await own.get('/config/key-1', { local: true }).finally(() => own.close());

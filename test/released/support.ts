@@ -12,9 +12,14 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installRelease, releasedLibrary, releases } from '../../firedrills/support/released.ts';
+import {
+  installRelease,
+  latestRelease,
+  releasedLibrary,
+} from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import { eventually } from '../support/until.ts';
+import { releases } from './releases.ts';
 
 /** As long as a test may take, so that a slow machine fails no request. */
 export const patienceMs = 300_000;
@@ -30,13 +35,13 @@ export async function connectReleased(installed, addresses) {
   return connect({ addresses, openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs });
 }
 
-/** Installs a release once for all tests. At a fixed path, it can also reuse its code cache. */
-export function installShared(release) {
-  const project = join(top, 'dist', 'released', release.commit);
+/** Installs the latest release once for all tests. At a fixed path, it can also reuse its code cache. */
+export function installShared() {
+  const project = join(top, 'dist', 'released', latestRelease.commit);
   if (!existsSync(project)) {
     mkdirSync(dirname(project), { recursive: true });
     const partial = mkdtempSync(`${project}-`);
-    installRelease(top, partial, release);
+    installRelease(top, partial);
     try {
       renameSync(partial, project);
     } catch (error) {
@@ -71,11 +76,10 @@ export class Sandbox {
     return this;
   }
 
-  /** Installs a release, or `current`, into the project directory of that name. Returns the package's path. */
+  /** Installs `released` or `current` into the project directory of that name. Returns the package's path. */
   install(version) {
     if (!this.#packages.has(version)) {
-      const release = releases.find((release) => release.version === version);
-      const installed = version === 'current' ? top : installShared(release);
+      const installed = version === 'current' ? top : installShared();
       mkdirSync(this.path(version, 'node_modules'), { recursive: true });
       symlinkSync(installed, this.path(version, 'node_modules/doozer'));
       this.#packages.set(version, installed);

@@ -1,19 +1,19 @@
 // @slow
-// A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
+// A rolling upgrade from the latest release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { latestRelease } from '../../firedrills/support/released.ts';
 import { newestVersion } from '../../src/core/tree/index.ts';
 import { eventually } from '../support/until.ts';
-import { latest, latestToFinish, pickReleases } from './selection.ts';
 import { connectReleased, patienceMs, Sandbox } from './support.ts';
 
 /** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */
 async function startProgram(installed, addresses) {
   const client = await connectReleased(installed, addresses);
   const lock = await client.lock('/lock', { lengthMs: patienceMs });
-  const from = (await client.rev()) + 1;
+  const from = (await client.revision()) + 1;
   const [written, watched] = [[], []];
   let isStopping = false;
   const write = async () => {
@@ -42,12 +42,14 @@ async function startProgram(installed, addresses) {
   return { written, stop, getFailure: () => failure, close: () => client.close() };
 }
 
-describe.each(pickReleases(latest))('a cluster of $version', ({ version, behaviourVersion }) => {
+const { version, behaviourVersion } = latestRelease;
+
+describe('a cluster of the latest release', () => {
   it('is upgraded node by node without a failed request', async ({ expect, onTestFinished }) => {
     const sandbox = new Sandbox();
     onTestFinished(() => sandbox.remove());
-    const [outsider, ...addresses] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
-    const line = (i) => `doozerd -l ${addresses[i]} -w false -timeout 600 -data data-${i}`;
+    const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const line = (i) => `doozerd -l ${addresses[i]} -w false -timeout 600 --data-dir data-${i}`;
     const doozer = (words) => sandbox.run('current', `doozer -a ${addresses.join(',')} ${words}`);
     const healthy = (versions) =>
       eventually(async () => {
@@ -65,14 +67,7 @@ describe.each(pickReleases(latest))('a cluster of $version', ({ version, behavio
         return upgradeWaits;
       });
 
-    // A cluster that this release has founded might leave `finish-upgrade` nothing to do.
     const hasNewRules = behaviourVersion < newestVersion;
-    const founder = hasNewRules ? version : latestToFinish.version;
-    if (!hasNewRules) {
-      const first = sandbox.start(founder, line(0));
-      await sandbox.client(addresses[0]);
-      await first.stop();
-    }
     const nodes = [sandbox.start(version, line(0))];
     const client = await sandbox.client(addresses[0]);
     for (const i of [1, 2]) {
@@ -89,7 +84,7 @@ describe.each(pickReleases(latest))('a cluster of $version', ({ version, behavio
       // states.
       await Promise.all(Array.from({ length: 70 }, (_, i) => client.set(`/files/${i}`, 'x')));
       // Whichever release serves it, a new counter gets its lease.
-      const counter = `/hits/${await client.rev()}`;
+      const counter = `/hits/${await client.revision()}`;
       await client.count(counter, 1, { ttl: '1h' });
       expect((await client.get(counter)).lease).toBeGreaterThan(0);
       const count = program.written.length;
@@ -111,13 +106,13 @@ describe.each(pickReleases(latest))('a cluster of $version', ({ version, behavio
 
     // The leader is upgraded last, and one node is rolled back as late as that is possible.
     for (const i of [1, 2]) await restart(i, 'current');
+    for (const to of [version, 'current']) await restart(1, to);
     if (hasNewRules) {
-      for (const to of [version, 'current']) await restart(1, to);
       const early = await sandbox.run('current', `doozer -a ${addresses[0]} finish-upgrade`);
       expect(early.code).toBe(2);
     }
     await restart(0, 'current');
-    await eventually(async () => expect(await healthy(running)).toBe(true));
+    await eventually(async () => expect(await healthy(running)).toBe(hasNewRules));
     expect(await doozer('finish-upgrade')).toMatchObject({ code: 0 });
     await progress();
     expect(await healthy(running)).toBe(false);
@@ -127,16 +122,5 @@ describe.each(pickReleases(latest))('a cluster of $version', ({ version, behavio
     expect(written).toEqual(written.map((_, i) => i + 1));
     expect(watched).toEqual(written);
     expect(isLockLost).toBe(false);
-
-    // The founder's release can now neither join nor open a data directory.
-    const joining = `doozerd -l ${outsider} -w false -data none -a ${addresses[0]}`;
-    const joiner = sandbox.start(founder, joining);
-    await eventually(() =>
-      expect(joiner.output).toMatch(/release does not support this cluster's behaviour version/),
-    );
-    await nodes[2].stop();
-    const reopened = sandbox.start(founder, line(2));
-    await reopened.exited;
-    expect(reopened.output).toMatch(/format version \d+, .*run the release that wrote it/);
   });
 });

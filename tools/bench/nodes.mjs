@@ -29,7 +29,7 @@ export function startNode(plan) {
     ...rest
   } = plan;
   rejectUnknownOptions(rest);
-  const words = [...nodeArgs, doozerd, '-l', address, '-w', 'false', '-data', data, ...args];
+  const words = [...nodeArgs, doozerd, '-l', address, '-w', 'false', '--data-dir', data, ...args];
   const log = join(folder, `${address.replace(':', '-')}.log`);
   const node = start(process.execPath, words, {
     ...{ cwd: folder, log, ipc: true },

@@ -181,7 +181,7 @@ function checkNumbers() {
   }
 }
 
-/** Checks the table of versions against the source, and against the package of each release. */
+/** Checks the table of versions against the source, and against the package of the latest release. */
 function checkVersions() {
   const page = 'docs/operations/upgrade.md';
   const codeByRelease = new Map([[JSON.parse(read('package.json')).version, sourceText]]);
@@ -196,7 +196,7 @@ function checkVersions() {
   }
   for (const [release, code] of codeByRelease) {
     const versions = [
-      release === '0.1.0' ? /\bsessionsVersion = (\d+)/ : /\bnewestVersion = (\d+)/,
+      /\bnewestVersion = (\d+)/,
       /\bnativeProtocol = \{ newest: (\d+)/,
       /\bpeerProtocol = \{ newest: (\d+)/,
     ].map((pattern) => pattern.exec(code)?.[1]);

@@ -42,7 +42,8 @@ export async function readFinalState(
       for await (const { path, body, revision } of client.walk('/**', { revision: newest })) {
         files.push({ path, body: decodeUtf8(body), revision });
       }
-      const isSame = (await client.status()).address === address && (await client.self()) === node;
+      const isSame =
+        (await client.admin.status()).address === address && (await client.self()) === node;
       if (isSame) return { node, oldest, changes, files };
       last = new Error('another node responded');
     } catch (error) {

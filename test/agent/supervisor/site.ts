@@ -5,7 +5,6 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { releases } from '../../../firedrills/support/released.ts';
 import { RunDirectory } from '../../../src/agent/supervisor/index.ts';
 import { readKeptViews } from '../../../src/agent/supervisor/keep/views.ts';
 import { allProcesses, readProcess, sendSignal } from '../../../src/agent/supervisor/processes.ts';
@@ -99,11 +98,10 @@ class Machine {
     return start !== undefined && readProcess(Number(pid))?.start === start ? Number(pid) : 0;
   }
 
-  /** Replaces doozer's files with those of a release, or of `current`. */
+  /** Replaces doozer's files with those of `released` or `current`. */
   install(version) {
-    const release = releases.find((one) => one.version === version);
     fs.rmSync(this.path('doozer'), { force: true });
-    fs.symlinkSync(release === undefined ? top : installShared(release), this.path('doozer'));
+    fs.symlinkSync(version === 'current' ? top : installShared(), this.path('doozer'));
     return this;
   }
 

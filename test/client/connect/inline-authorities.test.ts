@@ -6,11 +6,9 @@ import { createServer as createHttpsServer } from 'node:https';
 import { createServer as createTcpServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { releasedLibrary, releases } from '../../../firedrills/support/released.ts';
 import { connect, parseUri } from '../../../src/client/connect/index.ts';
 import { formatUri } from '../../../src/client/discovery/index.ts';
 import { createClientTlsLoader } from '../../../src/io/tls/index.ts';
-import { installShared } from '../../released/support.ts';
 import { pemFile } from '../../support/certificates.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
 import { FakeCluster } from '../fake-cluster.ts';
@@ -90,15 +88,6 @@ describe('certificates in the URI', () => {
     await expectFailure(uriFor(address, 'ca'), 'does not speak TLS');
     expect(seen.text.slice(0, 2)).toBe('\x16\x03');
     expect(seen.text).not.toMatch(/GET \/|shop\./);
-  });
-
-  it('make the library of 0.6.0 fail before it connects', async () => {
-    const { address, seen } = await startRecorder('node');
-    const library = await releasedLibrary(
-      installShared(releases.find(({ version }) => version === '0.6.0')),
-    );
-    await expect(library.connect(uriFor(address, 'ca'))).rejects.toThrow('Cannot use "der:');
-    expect(seen.connections).toBe(0);
   });
 
   it('are rejected wherever they are cut', () => {

@@ -57,7 +57,7 @@ async function measureCores(cluster, seconds) {
 
 async function killAll({ options, tools }, { addresses }, holders) {
   const client = await connectTo(...addresses);
-  const from = (await client.rev()) + 1;
+  const from = (await client.revision()) + 1;
   const count = clients * filesEach;
   const deletions = client.watch('/leased/**', { from });
   const words = { op: 'put', clients: 8, size: 100, keys: 1000, bins: 1, secs: 0, warm: 1 };

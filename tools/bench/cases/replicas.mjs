@@ -120,11 +120,11 @@ async function leaderCost({ options }, cluster) {
   const client = await connectTo(cluster.addresses[index]);
   try {
     await pause(settleMs);
-    const from = await client.rev();
+    const from = await client.revision();
     const [cores, beganMs] = [startCpuMeter([pid], true), performance.now()];
     await pause(options.secs * 1000);
     const usedMs = sum(cores()) * (performance.now() - beganMs);
-    const puts = (await client.rev()) - from;
+    const puts = (await client.revision()) - from;
     return { us: (usedMs / puts) * 1000, puts, rssMb: readMemory(pid, true).rssMb };
   } finally {
     unpin();
@@ -286,7 +286,7 @@ async function openBehind(stage) {
     while (next < entries) await client.set(`/f/${next++ % behindFiles}`, body, -1);
   };
   await Promise.all(Array.from({ length: 250 }, write));
-  const { appliedIndex } = await client.status();
+  const { appliedIndex } = await client.admin.status();
   await client.close();
   return {
     round: async (n) => {
@@ -296,7 +296,7 @@ async function openBehind(stage) {
       const { address, replica } = await begin(data);
       try {
         const reader = await connectTo(address);
-        const isCaughtUp = async () => (await reader.status()).appliedIndex >= appliedIndex;
+        const isCaughtUp = async () => (await reader.admin.status()).appliedIndex >= appliedIndex;
         await poll('the replica to catch up', isCaughtUp, { everyMs: 10, timeoutMs: 300_000 });
         const tookMs = performance.now() - beganMs;
         const replicaUs = (readCpuSeconds(replica.pid) / entries) * 1e6;

@@ -57,7 +57,7 @@ async function measureHeartbeats(stage, program) {
     });
     await Promise.all(starting);
     const client = await connectTo(...addresses);
-    const at = async () => (await client.status()).commitIndex;
+    const at = async () => (await client.admin.status()).commitIndex;
     const before = await at();
     const beats = trackHeartbeatCounts(helpers);
     // Each helper prints its count once a second.

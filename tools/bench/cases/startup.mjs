@@ -121,7 +121,7 @@ function describeDoozer({ stand, nodeArgs, env }, folder, address) {
     return work(client).finally(() => client.close());
   };
   const doozer = join(dirname(stand.doozerd), 'doozer.js');
-  const flags = ['-l', address, '-w', 'false', '-data', join(folder, 'data')];
+  const flags = ['-l', address, '-w', 'false', '--data-dir', join(folder, 'data')];
   return {
     env: { ...nodeEnv, ...env },
     nodeCommand: [process.execPath, ...nodeArgs, stand.doozerd, ...flags],

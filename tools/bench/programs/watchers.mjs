@@ -17,7 +17,7 @@ const read = async (watch) => {
 };
 for (let i = 0; i < clients; i++) {
   const client = await connect({ addresses: [address], openTimeoutMs: 60_000 });
-  const from = (await client.rev()) + 1;
+  const from = (await client.revision()) + 1;
   for (let n = i; n < watches; n += clients) {
     const own = n === 0 ? keyOf(0) : `/watched/${n}`;
     const glob = { all: '/bench/**', own, put: benchFilePath(n) }[mode];
@@ -25,7 +25,7 @@ for (let i = 0; i < clients; i++) {
     open.push(mode === 'put' ? read(watch) : watch);
   }
   // The node handles this request after the watch requests.
-  await client.rev();
+  await client.revision();
 }
 console.log('ready');
 process.stdin.on('end', () => process.exit());

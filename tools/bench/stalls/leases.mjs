@@ -30,7 +30,7 @@ export const leaseScenarios = [
       });
       await probe.stall('keepAliveAllMs', () => raw.ask(keepAlives));
       await probe.stall('healthOfManyLeasesMs', async () => {
-        await probe.client.health();
+        await probe.client.admin.health();
         await (await fetch(`http://${probe.address}/metrics`)).text();
       });
     },

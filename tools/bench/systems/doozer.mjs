@@ -79,8 +79,8 @@ export async function findLeader(addresses, secret) {
   try {
     let index = -1;
     await poll('a leader', async () => {
-      const { leader } = await client.status();
-      const { membership } = await client.members();
+      const { leader } = await client.admin.status();
+      const { membership } = await client.admin.members();
       index = addresses.indexOf(membership.addresses.get(leader));
       return index >= 0;
     });
