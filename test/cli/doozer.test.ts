@@ -441,11 +441,34 @@ describe('the doozer command line', () => {
     expect(server.node.hellos).toBe(0);
   });
 
-  it('warns about an option that has no effect, and continues', async () => {
+  it('accepts -r and -t on every command of the original, and warns if they have no effect', async () => {
     cluster.set('/a', 'x');
-    const errors = 'doozer: -r has no effect on get\n';
-    expect(await run(['get', '-r', '1', '/a'])).toMatchObject(result(0, 'x', errors));
-    expect(await run(['-r', '1', 'get', '-r', '2', '/a'])).toMatchObject(result(0, 'x', errors));
+    const errors = 'doozer: -t has no effect on get\n';
+    expect(await run(['-t', '1s', 'get', '/a'])).toMatchObject(result(0, 'x', errors));
+    expect(await run(['nop', '-r', '1'])).toMatchObject(
+      result(0, '', 'doozer: -r has no effect on nop\n'),
+    );
+  });
+
+  it('reads the revision of get -r, and the current one for -1', async () => {
+    cluster.set('/a', 'old');
+    const first = (await run(['rev'])).output.trim();
+    cluster.set('/a', 'new');
+    expect(await run(['get', '-r', first, '/a'])).toMatchObject(result(0, 'old'));
+    expect(await run(['-r', first, 'get', '/a'])).toMatchObject(result(0, 'old'));
+    expect(await run(['get', '-r', '-1', '/a'])).toMatchObject(result(0, 'new'));
+  });
+
+  it.each([
+    ['get --at 1 /a', '--at; to read an earlier state, use "doozer get --rev REV"'],
+    ['del --recursive --yes --by web /a', '--by'],
+    ['--by web del --recursive --yes /a', '--by'],
+    ['register --alive tcp web 80', '--alive'],
+    ['status -t 1s', '-t'],
+  ])('rejects the option of another command in "%s" before it connects', async (line, text) => {
+    const errors = expect.stringContaining(`doozer: unknown option ${text}`);
+    expect(await run(line.split(' '))).toMatchObject({ status: 2, output: '', errors });
+    expect(server.node.hellos).toBe(0);
   });
 
   it('treats -- as the end of the options', async () => {

@@ -287,29 +287,43 @@ describe('doozerd', () => {
     expect(errors).not.toContain('hush');
   });
 
+  it.each([
+    [['-data', 'none'], {}, 'unknown option -data; use --data-dir'],
+    [['--tlsca=a'], {}, 'unknown option --tlsca; use --tls-ca'],
+    [['-tlsclients'], {}, 'unknown option -tlsclients; use --tls-client-auth'],
+    [['--origin', 'https://a'], {}, 'unknown option --origin; use --allow-origin'],
+    [['--host', 'a'], {}, 'unknown option --host; use --allow-host'],
+    [[], { DOOZER_RWSECRET_OLD: 'hush' }, 'DOOZER_RWSECRET_OLD; rename it to DOOZERD_OLD_SECRET'],
+    [[], { DOOZER_ROSECRET_OLD: 'hush' }, 'rename it to DOOZERD_OLD_READ_ONLY_SECRET'],
+  ])('rejects the removed name in %j %j, and gives the current one', async (words, env, reason) => {
+    const { errors, status } = await run(words, { DOOZERD_SECRET: 'w', ...env });
+    expect([status, errors]).toEqual([2, expect.stringContaining(reason)]);
+    expect(errors).not.toContain('hush');
+  });
+
   it('accepts old secrets alongside the new ones, verbatim', async () => {
     const env = {
       DOOZER_RWSECRET: 'new, "w" ',
-      DOOZER_RWSECRET_OLD: 'a,b ',
+      DOOZERD_OLD_SECRET: 'a,b ',
       DOOZER_ROSECRET: 'r',
-      DOOZER_ROSECRET_OLD: 'r',
+      DOOZERD_OLD_READ_ONLY_SECRET: 'r',
     };
     const secrets = { rw: 'new, "w" ', ro: 'r', oldRw: 'a,b ', oldRo: 'r' };
     expect((await run([], env)).options?.secrets).toEqual(secrets);
-    expect((await run([], { DOOZER_RWSECRET_OLD: '' })).options?.secrets).toEqual({
+    expect((await run([], { DOOZERD_OLD_SECRET: '' })).options?.secrets).toEqual({
       rw: '',
       ro: '',
     });
   });
 
   it.each([
-    [{ DOOZER_RWSECRET_OLD: 'hush' }, 'DOOZER_RWSECRET_OLD requires DOOZER_RWSECRET'],
+    [{ DOOZERD_OLD_SECRET: 'hush' }, 'DOOZERD_OLD_SECRET requires DOOZERD_SECRET'],
     [
-      { DOOZER_RWSECRET: 'w', DOOZER_ROSECRET_OLD: 'hush' },
-      'DOOZER_ROSECRET_OLD requires DOOZER_ROSECRET',
+      { DOOZER_RWSECRET: 'w', DOOZERD_OLD_READ_ONLY_SECRET: 'hush' },
+      'DOOZERD_OLD_READ_ONLY_SECRET requires DOOZER_ROSECRET',
     ],
     [
-      { DOOZER_RWSECRET: 'w', DOOZER_RWSECRET_OLD: 'hush', DOOZER_ROSECRET: 'hush' },
+      { DOOZER_RWSECRET: 'w', DOOZERD_OLD_SECRET: 'hush', DOOZER_ROSECRET: 'hush' },
       'choose another DOOZER_ROSECRET',
     ],
   ])('rejects an invalid combination of old secrets: %j', async (env, reason) => {

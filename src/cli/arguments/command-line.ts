@@ -4,31 +4,15 @@ import type { Subcommand } from '../subcommand.ts';
 import type { ParsedFlags } from './flags.ts';
 import { type Flag, flagNames } from './flags.ts';
 import { type BadGnuFlag, type FlagPlacement, parseGnuFlags } from './parse.ts';
-import { globalFlags } from './shared-flags.ts';
+import { globalFlags, revisionFlag, timeoutFlag } from './shared-flags.ts';
 
-const split = (text: string): string[] => text.trim().split(/\s+/);
+/** The commands of the original doozer, all of which accept `originalFlags`. */
+const originalCommands = 'add del find get help nop rev self set stat touch wait watch'.split(' ');
 
-/** The commands of 0.2.0, each of which accepted all of `releasedFlags`. Never add to these lists. */
-const releasedCommands = split(`
-  access add backup clients completion del demote elect find finish-upgrade gateway get help history
-  keys kick lease lock locks log-level members nop promote register rev route run self services set
-  stat status touch transfer txn wait watch`);
-
-const releasedFlags: readonly Flag[] = [
-  ...split(`
-    r t length grace value lease at c backup-key read write n form start skip begin check alive
-    watchdog advertise id tag port meta l tls tlscert tlskey trust dns table domain admin weight
-    stop-time keep from before-save save load state by since`).map((name) => ({
-    name,
-    valuePlaceholder: 'value',
-    description: '',
-  })),
-  ...split('status close remove local one stop restart unit recursive yes force').map((name) => ({
-    name,
-    valuePlaceholder: null,
-    description: '',
-  })),
-];
+const originalFlags: readonly Flag[] = [revisionFlag, timeoutFlag].map((flag) => ({
+  ...flag,
+  aliases: [],
+}));
 
 /** Returns the flags that have an effect on a command. */
 export const usedFlags = (verb: Subcommand): readonly Flag[] => [
@@ -36,11 +20,11 @@ export const usedFlags = (verb: Subcommand): readonly Flag[] => [
   ...globalFlags,
 ];
 
-/** Returns the flags that a command accepts without using them, so that old scripts keep working. */
+/** Returns the flags that a command accepts without using them, as in the original doozer. */
 export function ignoredFlags(verb: Subcommand): readonly Flag[] {
-  if (!releasedCommands.includes(verb.name)) return [];
+  if (!originalCommands.includes(verb.name)) return [];
   const used = usedFlags(verb).flatMap(flagNames);
-  return releasedFlags.filter(({ name }) => !used.includes(name));
+  return originalFlags.filter(({ name }) => !used.includes(name));
 }
 
 function flagPlacement({
@@ -66,7 +50,7 @@ export type CommandLine = {
 
 /** Parses the options before the command as far as that needs no command's definition. */
 export const parseCommonFlags = (words: readonly string[]): ParsedFlags | BadGnuFlag =>
-  parseGnuFlags(words, [...globalFlags, ...releasedFlags], 'leading');
+  parseGnuFlags(words, [...globalFlags, ...originalFlags], 'leading');
 
 /** Parses the arguments of `doozer`. A command's options may also precede its name. */
 export function parseCommandLine(
@@ -74,7 +58,10 @@ export function parseCommandLine(
   verbs: readonly Subcommand[],
 ): CommandLine {
   // The command is not known yet, so any command's option is skipped on the way to its name.
-  const everyFlag = [...globalFlags, ...releasedFlags, ...verbs.flatMap(({ flags = [] }) => flags)];
+  // An option that is a switch in only some commands, such as -r, takes a value here.
+  const ofVerbs = verbs.flatMap(({ flags = [] }) => flags);
+  const withValue = ofVerbs.filter(({ valuePlaceholder }) => valuePlaceholder !== null);
+  const everyFlag = [...globalFlags, ...originalFlags, ...withValue, ...ofVerbs];
   const leadingFlags = parseGnuFlags(words, everyFlag, 'leading');
   const [name, ...later] = leadingFlags.kind === 'parsed' ? leadingFlags.positionals : [];
   const subcommand = verbs.find((known) => known.name === name);

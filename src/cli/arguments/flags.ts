@@ -10,6 +10,8 @@ export type Flag = {
    * Other names. The help shows the first one-letter name and the first long one.
    */
   readonly aliases?: readonly string[];
+  /** Names that are rejected with an error that gives `name`. */
+  readonly removedNames?: readonly string[];
   /** The placeholder for the value, which also selects its completion, or `null` for a switch. */
   readonly valuePlaceholder: string | null;
   /** The description, in lower case and without a final full stop. */

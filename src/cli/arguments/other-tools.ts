@@ -60,6 +60,7 @@ const condition = 'use "doozer put" or "doozer rm" with --if-revision REV';
 
 /** What to use instead of an option that the command does not have. */
 const optionAdvice: Readonly<Record<string, string>> = {
+  at: 'to read an earlier state, use "doozer get --rev REV" or "doozer history PATH --at TIME"',
   cacert: 'set DOOZER_TLSCA',
   cas: condition,
   cert: 'set DOOZER_TLSCERT',

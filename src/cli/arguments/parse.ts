@@ -74,6 +74,9 @@ function parseOption(word: string, next: string | undefined, table: readonly Fla
     if (letters.every((one): one is Flag => one?.valuePlaceholder === null)) {
       return { given: letters.map((one) => [one.name, 'true']) };
     }
+    const renamed = table.find(({ removedNames }) => removedNames?.includes(name));
+    if (renamed !== undefined)
+      return { reason: `unknown option ${dashes}${name}; use ${spellFlag(renamed.name)}` };
     const near = suggestName(name, table.flatMap(flagNames));
     const hint = near === null ? '' : `; did you mean ${spellFlag(near)}?`;
     return { reason: `unknown option ${dashes}${name}${hint}`, unknownName: name };

@@ -105,8 +105,9 @@ The exit status is 1 if the lease does not exist. With --json, grant prints {"le
     }
     for (const { name } of hasWord ? leaseFlags : []) {
       if (lastGiven(context.flags, name) === null) continue;
-      context.printNotice(
-        `doozer: ${spellFlag(name)} has no effect on lease ${act} with an argument`,
+      throw new CliError(
+        `doozer: ${spellFlag(name)} does not apply to lease ${act} with an argument; remove one of them`,
+        status.usage,
       );
     }
     return run(context, words);

@@ -72,7 +72,12 @@ const getFlags = [
     valuePlaceholder: null,
     description: 'with --prefix, print only the bodies',
   },
-  atRevisionFlag,
+  {
+    ...atRevisionFlag,
+    aliases: ['revision', 'r'],
+    // As in the original doozer, -1 is the current revision.
+    parse: (text: string, spelling: string) => (text === '-1' ? 0 : parseWholeFlag(text, spelling)),
+  },
 ] as const satisfies Flag[];
 
 export const get = defineCommand({

@@ -51,9 +51,7 @@ again at each check.`,
       const checkAddress = registrar.parseServiceAddress(address, given !== null);
       const advertisedAddress =
         given === null ? checkAddress : registrar.parseAdvertisedAddress(given, checkAddress);
-      // As in 0.2.0, --alive is accepted and ignored.
-      const checkOptions = context.flags.given.filter(([name]) => name !== 'alive');
-      const { check } = await parseChecks({ given: checkOptions }, 'tcp', '.');
+      const { check } = await parseChecks(context.flags, 'tcp', '.');
       const instance = parseInstanceFlags(context, service, advertisedAddress, context.flags.port);
       return {
         service,

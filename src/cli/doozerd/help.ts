@@ -16,15 +16,15 @@ const secretVariables = settingSpecs
       `  ${variableName(name).padEnd(30)}${description}${variable ? `; also ${variable}` : ''}`,
   );
 
-const oldNames = settingSpecs.flatMap(({ aliases: [old = ''] = [], name }) =>
-  old.length > 1 ? [`  ${`--${old}`.padEnd(14)}--${name}`] : [],
+const originalNames = settingSpecs.flatMap(({ aliases: [alias = ''] = [], name }) =>
+  alias.length > 1 ? [`  ${`--${alias}`.padEnd(14)}--${name}`] : [],
 );
 
 export const doozerdNotes = `
 Each option can also be set with a variable, such as DOOZERD_DATA_DIR for --data-dir, or with a key in the --config file,
 such as "data-dir". A flag takes precedence over a variable, and a variable over the file. A time without a unit is in
-seconds. A long option is also accepted with a single dash, and under its earlier name:
-${oldNames.join('\n')}
+seconds. A long option is also accepted with a single dash, and under its name in the original doozer:
+${originalNames.join('\n')}
 
 Commands for a data directory that no node is running on (see "doozerd COMMAND --help"):
   doozerd check DIR      reports the contents of a data directory and any damage, without changing it. Exit status

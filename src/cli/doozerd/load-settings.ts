@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { decodeTextFile, formatByteSize, limits, showFileName } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
+import { optionEntries } from '../../server/daemon/config/index.ts';
 import { allGiven, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import type { Terminal } from '../terminal.ts';
 import {
@@ -44,11 +45,12 @@ export async function loadSettings(
   only?: readonly string[],
 ): Promise<Settings> {
   const { env } = terminal;
+  if (only === undefined) rejectRemovedVariables(env);
   const file = lastGiven(flags, 'config') ?? readEnvVariable(env, variableName('config'))?.trim();
   const sources = [
     fromFlags(flags),
     fromVariables(env, 'variable'),
-    fromVariables(env, 'old-variable'),
+    fromVariables(env, 'original-variable'),
     file === undefined ? new Map<string, Setting>() : await fromFile(file),
   ];
   const settings = new Map<string, Setting>();
@@ -79,6 +81,14 @@ export async function loadSettings(
   return settings;
 }
 
+/** Ignoring such a variable would lock out the clients that still use the previous secret. */
+function rejectRemovedVariables(env: Environment): void {
+  for (const [, { flag, removedVariable: name }] of optionEntries) {
+    if (name !== undefined && readEnvVariable(env, name))
+      throw badUsageError(`unknown variable ${name}; rename it to ${variableName(flag)}`);
+  }
+}
+
 function fromFlags(flags: Pick<ParsedFlags, 'given'>): Settings {
   return new Map(
     flags.given.map(([name]) => [
@@ -105,7 +115,7 @@ function reportRepeatedFlags(
   }
 }
 
-function fromVariables(env: Environment, source: 'variable' | 'old-variable'): Settings {
+function fromVariables(env: Environment, source: 'variable' | 'original-variable'): Settings {
   const settings = new Map<string, Setting>();
   for (const spec of settingSpecs) {
     const name = source === 'variable' ? variableName(spec.name) : spec.variable;
@@ -118,7 +128,7 @@ function fromVariables(env: Environment, source: 'variable' | 'old-variable'): S
 }
 
 /**
- * Only warns, because scripts for earlier releases may use such variables for themselves. The
+ * Only warns, because a script may use such variables for itself. The
  * exception is a misspelt secret that would leave the node open to everyone.
  */
 function reportUnknownVariables(

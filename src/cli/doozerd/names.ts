@@ -53,6 +53,7 @@ export const settingSpecs: readonly SettingSpec[] = optionEntries.flatMap(
       flag: name,
       help: description,
       placeholder = null,
+      removedNames = [],
       secret,
       variable,
     } = spec;
@@ -60,6 +61,7 @@ export const settingSpecs: readonly SettingSpec[] = optionEntries.flatMap(
     const own = {
       name,
       aliases,
+      removedNames,
       valuePlaceholder: placeholder,
       description,
       shownDefault: formatDefault(spec),
@@ -103,8 +105,9 @@ export function nearestSetting(text: string): string | null {
   const normalise = (name: string) => name.toLowerCase().replace(/[-_. ]/g, '');
   const names = new Map<string, string>([['config', 'config']]);
   for (const spec of settingSpecs) {
-    const oldVariable = spec.variable?.replace('DOOZER_', '') ?? spec.name;
-    for (const name of [...flagNames(spec), oldVariable]) names.set(normalise(name), spec.name);
+    const variable = spec.variable?.replace('DOOZER_', '') ?? spec.name;
+    for (const name of [...flagNames(spec), ...(spec.removedNames ?? []), variable])
+      names.set(normalise(name), spec.name);
   }
   // The names in `startNode`, and the first part of a group such as `tls`.
   for (const [name, { flag }] of optionEntries) {
@@ -138,7 +141,7 @@ export const doozerdFlagTable: readonly Flag[] = [
   {
     name: 'fill',
     valuePlaceholder: 'time',
-    description: 'accepted for compatibility; has no effect',
+    description: 'an option of the original doozer, which has no effect',
   },
   { name: 'version', aliases: ['v'], valuePlaceholder: null, description: 'print the version' },
   helpFlag,

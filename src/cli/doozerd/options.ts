@@ -68,13 +68,15 @@ const badValue = (setting: Setting, expected: string): Error =>
   );
 
 function createFrontEnd(settings: Settings, renameFlag: (flag: string) => string): OptionFrontEnd {
-  const usesOldVariables = [...settings.values()].some(({ source }) => source === 'old-variable');
+  const usesOriginalVariables = [...settings.values()].some(
+    ({ source }) => source === 'original-variable',
+  );
   const formatOptionName = (name: OptionName): string => {
-    const { flag, secret, variable = '' }: OptionSpec = nodeOptions[name];
+    const { flag, secret, variable }: OptionSpec = nodeOptions[name];
     const setting = settings.get(flag);
     if (setting !== undefined) return describeSetting(setting);
     if (secret !== 'whole') return `--${renameFlag(flag)}`;
-    return usesOldVariables ? variable : variableName(flag);
+    return (usesOriginalVariables && variable) || variableName(flag);
   };
   return {
     isCommandLine: true,
@@ -114,7 +116,7 @@ function readOption(
     // A replica does not use the boot cluster, so it ignores a URI that is set for the whole machine.
     const isIgnored =
       name === 'bootUri' &&
-      setting.source === 'old-variable' &&
+      setting.source === 'original-variable' &&
       readSwitch(settings.get('replica'));
     return isIgnored || meansNone(name, setting) ? undefined : lastValue(setting);
   }

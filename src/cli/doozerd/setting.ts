@@ -6,7 +6,7 @@ export type Setting = {
   readonly values: readonly string[];
   /** The value as it was written, if `values` contains the path that it stands for. */
   readonly unresolvedValues?: readonly string[];
-  readonly source: 'flag' | 'variable' | 'old-variable' | 'file';
+  readonly source: 'flag' | 'variable' | 'original-variable' | 'file';
   /** The flag, variable or key. */
   readonly name: string;
   /** The file and line of a key. */

@@ -21,8 +21,6 @@ export type OldSecretStatus = {
 };
 
 const variables = { rw: 'DOOZERD_OLD_SECRET', ro: 'DOOZERD_OLD_READ_ONLY_SECRET' } as const;
-/** Nodes accept these names too, and scripts match them in the output of `doozer status`. */
-const legacyVariables = { rw: 'DOOZER_RWSECRET_OLD', ro: 'DOOZER_ROSECRET_OLD' } as const;
 
 /**
  * Merges the nodes' reports on their old secrets. `nodes` lists the addresses of all members and
@@ -37,10 +35,9 @@ export function oldSecretsOfNodes(
     const same = reports.filter(({ secret }) => secret === which);
     if (same.length === 0) return [];
     const users = mergeUsers(same.flatMap((one) => one.users));
-    const secret = legacyVariables[which];
-    const names = `${variables[which]} or ${secret}`;
+    const secret = variables[which];
     const behind = users.map(({ address }) => address).filter((at) => nodes.includes(at));
-    return [{ secret, users, next: nextRotationStep(names, behind, users.length > 0) }];
+    return [{ secret, users, next: nextRotationStep(secret, behind, users.length > 0) }];
   });
 }
 
@@ -48,12 +45,12 @@ export function oldSecretsOfNodes(
  * Returns the next step of the rotation. `behind` lists the nodes that do not have the new secret
  * yet.
  */
-function nextRotationStep(names: string, behind: readonly string[], isUsed: boolean): string {
+function nextRotationStep(variable: string, behind: readonly string[], isUsed: boolean): string {
   if (behind.length > 0) {
     return `first restart ${behind.join(' and ')} with both secrets; until then, clients need the old one`;
   }
   const once = isUsed ? 'once all of them use the new one, ' : '';
-  return `${once}restart the nodes without ${names}, one at a time`;
+  return `${once}restart the nodes without ${variable}, one at a time`;
 }
 
 /** Merges duplicates, since one program may connect to several nodes. */

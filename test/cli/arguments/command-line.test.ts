@@ -24,14 +24,15 @@ describe('parsing a command line', () => {
     ['set /a -1', 'set {} /a -1'],
     ['set -- /a -1', 'set {} /a -1'],
     ['-lease 5 set -json=false /a -1', 'set {lease=5 json=false} /a -1'],
-    ['-r -1 stat -weight 3 /a', 'stat {r=-1 weight=3} /a'],
+    ['-r -1 stat -t 3s /a', 'stat {r=-1 t=3s} /a'],
+    ['-l h:1 gateway', 'gateway {l=h:1} '],
     ['lock -t 1s a -- ls -a --json -- x', 'lock {t=1s} a -- ls -a --json -- x'],
     ['lock -- -a -- ls', 'lock {} -a -- ls'],
     ['elect -value -- web -- ls', 'elect {value=--} web -- ls'],
     ['run web -local -- node -v', 'run {local=true} web -- node -v'],
     ['access add -- web -read /a', 'access {read=/a} add web'],
     ['completion candidates doozer -a x -', 'completion {} candidates doozer -a x -'],
-  ])('keeps the meaning of the released form %s', (line, expected) => {
+  ])('reads options in the style of Go in %s', (line, expected) => {
     expect(parse(line)).toBe(expected);
   });
 

@@ -19,19 +19,19 @@ test('lists a client of several nodes once, with connected clients first', () =>
   );
   expect(found).toMatchObject([
     {
-      secret: 'DOOZER_RWSECRET_OLD',
+      secret: 'DOOZERD_OLD_SECRET',
       users: [user('shop 1.2', 'a', 1, 0), user('', 'c', 0, 5000), user('job', 'b', 0, 185_000)],
     },
   ]);
   expect(found.map(formatOldSecret)).toEqual([
-    'DOOZER_RWSECRET_OLD, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them use the new one, restart the nodes without DOOZERD_OLD_SECRET or DOOZER_RWSECRET_OLD, one at a time',
+    'DOOZERD_OLD_SECRET, used by shop 1.2 at a now, a client at c 5s ago, job at b 3m5s ago; once all of them use the new one, restart the nodes without DOOZERD_OLD_SECRET, one at a time',
   ]);
 });
 
 test('advises removing an unused old secret, and reports nothing if there is none', () => {
   const [unused] = oldSecretsOfNodes(healths([{ secret: 'ro', users: [] }], null), []);
   expect(unused && formatOldSecret(unused)).toBe(
-    'DOOZER_ROSECRET_OLD, not used so far; restart the nodes without DOOZERD_OLD_READ_ONLY_SECRET or DOOZER_ROSECRET_OLD, one at a time',
+    'DOOZERD_OLD_READ_ONLY_SECRET, not used so far; restart the nodes without DOOZERD_OLD_READ_ONLY_SECRET, one at a time',
   );
   expect(oldSecretsOfNodes(healths(null, undefined as never), [])).toEqual([]);
 });

@@ -22,7 +22,7 @@ const authority = Object.values(createAuthority('test')).join('').replaceAll(/\s
  * defaults differ between `doozerd` and `startNode` get the defaults of `startNode`.
  */
 async function fromCommandLine(line: string) {
-  const pairs = `l=127.0.0.1:0 data=none w=false ${line}`
+  const pairs = `l=127.0.0.1:0 data-dir=none w=false ${line}`
     .trim()
     .split(' ')
     .map((word) => word.split(/=(.*)/).slice(0, 2));
@@ -50,25 +50,28 @@ const accepted: [string, object][] = [
     'l=:1 advertise=a:2 w=b c=prod',
     { listen: ':1', advertise: 'a:2', web: 'b', clusterName: 'prod' },
   ],
-  ['data=/d log-level=debug etcd=e', { data: '/d', logLevel: 'debug', etcd: 'e' }],
+  ['data-dir=/d log-level=debug etcd=e', { data: '/d', logLevel: 'debug', etcd: 'e' }],
   ['w=b web-edit=true', { web: 'b', webEdit: true }],
   ['seed=B:2,a,b:2', { seed: ['B:2', 'a', 'b:2'] }],
   ['seed=a seed-count=3 hand-over-slot=true', { seed: ['a'], seedCount: 3, handOverSlot: true }],
   ['a=a,b:1 replica=true', { attach: ['a', 'b:1'], replica: true }],
   ['b=doozer:?ca=h', { bootUri: 'doozer:?ca=h' }],
   [
-    'DOOZER_RWSECRET=a DOOZER_ROSECRET=b DOOZER_RWSECRET_OLD=c DOOZER_ROSECRET_OLD=d',
+    'DOOZER_RWSECRET=a DOOZER_ROSECRET=b DOOZERD_OLD_SECRET=c DOOZERD_OLD_READ_ONLY_SECRET=d',
     { secret: 'a', readOnlySecret: 'b', oldSecret: 'c', oldReadOnlySecret: 'd' },
   ],
   [
-    'tlscert=/c tlskey=/k tlsca=/a tlsclients=true',
+    'tlscert=/c tlskey=/k tls-ca=/a tls-client-auth=true',
     { tls: { certFile: '/c', keyFile: '/k', caFile: '/a', clientsCertified: true } },
   ],
   [
     `tls-lifetime=1h DOOZERD_TLS_AUTHORITY=${authority}`,
     { tlsAuthority: authority, tlsLifetimeMs: hourMs },
   ],
-  ['origin=https://App.example host=B', { origins: ['https://App.example'], hosts: ['B'] }],
+  [
+    'allow-origin=https://App.example allow-host=B',
+    { origins: ['https://App.example'], hosts: ['B'] },
+  ],
   ['hist=1d12h', { historyMs: 36 * hourMs }],
   ['hist=20', { historyRevisions: 20 }],
   ['timeout=0 pulse=0.01', { silenceMs: 0, pulseMs: 10 }],
@@ -117,7 +120,7 @@ test.each([
   ['replica=true a=a timeout=0', { replica: true, attach: ['a'], silenceMs: 0 }, TypeError],
   ['DOOZER_ROSECRET=r', { readOnlySecret: 'r' }, TypeError],
   [
-    'DOOZER_RWSECRET=w DOOZER_ROSECRET=r DOOZER_RWSECRET_OLD=r',
+    'DOOZER_RWSECRET=w DOOZER_ROSECRET=r DOOZERD_OLD_SECRET=r',
     { secret: 'w', readOnlySecret: 'r', oldSecret: 'r' },
     TypeError,
   ],

@@ -30,14 +30,18 @@ type ListSpec = { readonly type: 'list'; readonly format: ValueFormat; readonly 
 export type OptionSpec = (NumberSpec | StringSpec | ListSpec | { readonly type: 'boolean' }) & {
   /** The name in `doozerd`: its long flag, its configuration key, and its `DOOZERD_` variable. */
   readonly flag: string;
-  /** Other names of the flag, starting with that of earlier releases. */
+  /** Other names of the flag, starting with that of the original doozer. */
   readonly aliases?: readonly string[];
+  /** Names of the flag that are rejected with an error that gives `flag`. */
+  readonly removedNames?: readonly string[];
   /** The name of the value in the help. */
   readonly placeholder?: string;
   /** The description. If two options share a flag, only one of them has it. */
   readonly help?: string;
-  /** The environment variable of earlier releases. */
+  /** The environment variable of the original doozer. */
   readonly variable?: string;
+  /** A variable that is rejected with an error that gives the current one. */
+  readonly removedVariable?: string;
   /**
    * Set if the value must not be printed, and can be read from the file in `FLAG-file`. A `whole`
    * secret has no flag of its own, because other users can read the command line.

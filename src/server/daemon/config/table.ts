@@ -61,7 +61,7 @@ export const nodeOptions = {
   data: {
     type: 'string',
     flag: 'data-dir',
-    aliases: ['data'],
+    removedNames: ['data'],
     placeholder: 'dir',
     help: 'the data directory, or "none" to keep data in memory (default ./CLUSTER.doozer/HOST-PORT)',
     format: matching('the name of a directory', (text) => text !== ''),
@@ -147,7 +147,7 @@ export const nodeOptions = {
     flag: 'old-secret',
     help: 'the previous secret, during a rotation',
     secret: 'whole',
-    variable: 'DOOZER_RWSECRET_OLD',
+    removedVariable: 'DOOZER_RWSECRET_OLD',
     requires: { secret: rotation },
   },
   oldReadOnlySecret: {
@@ -155,7 +155,7 @@ export const nodeOptions = {
     flag: 'old-read-only-secret',
     help: 'the previous read-only secret, during a rotation',
     secret: 'whole',
-    variable: 'DOOZER_ROSECRET_OLD',
+    removedVariable: 'DOOZER_ROSECRET_OLD',
     requires: { readOnlySecret: rotation },
   },
   tlsAuthority: {
@@ -202,7 +202,7 @@ export const nodeOptions = {
   'tls.caFile': {
     type: 'string',
     flag: 'tls-ca',
-    aliases: ['tlsca'],
+    removedNames: ['tlsca'],
     placeholder: 'file',
     help: 'the CA that must have signed the certificate of every node (mutual TLS)',
     format: file,
@@ -211,7 +211,7 @@ export const nodeOptions = {
   'tls.clientsCertified': {
     type: 'boolean',
     flag: 'tls-client-auth',
-    aliases: ['tlsclients'],
+    removedNames: ['tlsclients'],
     help: 'require clients to present a certificate signed by --tls-ca',
     requires: { 'tls.caFile': 'client certificates are verified against that CA' },
   },
@@ -239,7 +239,7 @@ export const nodeOptions = {
   origins: {
     type: 'list',
     flag: 'allow-origin',
-    aliases: ['origin'],
+    removedNames: ['origin'],
     placeholder: 'url',
     help: 'allow HTTP requests from web pages of this origin, such as https://app.example; may be repeated or comma-separated',
     format: lowerCase(matching('a scheme and a host, such as https://app.example', isOrigin)),
@@ -247,7 +247,7 @@ export const nodeOptions = {
   hosts: {
     type: 'list',
     flag: 'allow-host',
-    aliases: ['host'],
+    removedNames: ['host'],
     placeholder: 'name',
     help: 'a host name of this node that HTTP requests without a secret may use; may be repeated or comma-separated',
     format: lowerCase(matching('a host name without a port, such as config.example', isHostName)),
