@@ -25,12 +25,16 @@ function getMethodNames(prototype: object): readonly PropertyKey[] {
   return names;
 }
 
-const listMethodNames = (prototype: object): PropertyKey[] =>
-  Reflect.ownKeys(prototype).filter(
+/** Includes inherited methods, as a `Client` has those of a `Namespace`. */
+function listMethodNames(prototype: object): PropertyKey[] {
+  if (prototype === Object.prototype) return [];
+  const own = Reflect.ownKeys(prototype).filter(
     (name) =>
       name !== 'constructor' &&
       typeof Object.getOwnPropertyDescriptor(prototype, name)?.value === 'function',
   );
+  return [...own, ...listMethodNames(Object.getPrototypeOf(prototype))];
+}
 
 /** `paths.map(client.delete)` also passes an index and the array, which are neither a guard nor options. */
 export const isArrayCallback = (args: readonly unknown[]): boolean =>

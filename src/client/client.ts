@@ -1,7 +1,6 @@
-import { isRecord, type KeyForm, type LogLevel, type NodeId } from '../base/index.ts';
+import { isRecord, type KeyForm, type NodeId } from '../base/index.ts';
 import { checkServiceName } from '../core/services/index.ts';
 import { onAbort } from '../io/async/index.ts';
-import type { LogPosition, MemberChange, NodeHome, NodeReport } from '../protocol/native/index.ts';
 import { Admin } from './admin.ts';
 import { checkDuration, checkFunction, checkString } from './arguments/arguments.ts';
 import {
@@ -41,10 +40,7 @@ import type {
   ClientOptions,
   CloseOptions,
   DrainOptions,
-  Health,
-  Joiner,
   LeaseReport,
-  Members,
   WaitOptions,
 } from './types.ts';
 import { warn } from './warnings.ts';
@@ -81,12 +77,6 @@ export class Client extends Namespace {
   readonly #hasAbortListener: ClientDeps['hasAbortListener'];
   #drainPromise: Promise<void> | null = null;
   #closePromise: Promise<void> | null = null;
-
-  static {
-    // Programs that wrap a client enumerate its prototype, where earlier releases had every method.
-    const { constructor: _, ...inherited } = Object.getOwnPropertyDescriptors(Namespace.prototype);
-    Object.defineProperties(Client.prototype, inherited);
-  }
 
   constructor(deps: ClientDeps, options: ClientOptions) {
     const components = createComponents(deps, options);
@@ -222,82 +212,6 @@ export class Client extends Namespace {
       registered.startCancellable(action, signal),
     );
     return registered;
-  }
-
-  /**
-   * An older name of `admin.status`.
-   *
-   * @deprecated Use `admin.status`.
-   */
-  async status(options: CallOptions = {}): Promise<NodeReport> {
-    return this.admin.status(options);
-  }
-
-  /**
-   * An older name of `admin.health`.
-   *
-   * @deprecated Use `admin.health`.
-   */
-  async health(options: CallOptions = {}): Promise<Health> {
-    return this.admin.health(options);
-  }
-
-  /**
-   * An older name of `admin.logLevel`.
-   *
-   * @deprecated Use `admin.logLevel`.
-   */
-  async logLevel(level: LogLevel | null, options: CallOptions = {}): Promise<LogLevel> {
-    return this.admin.logLevel(level, options);
-  }
-
-  /**
-   * An older name of `admin.transferLeadership`.
-   *
-   * @deprecated Use `admin.transferLeadership`.
-   */
-  async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
-    return this.admin.transferLeadership(to, options);
-  }
-
-  /**
-   * An older name of `admin.home`.
-   *
-   * @deprecated Use `admin.home`.
-   */
-  async home(options: CallOptions = {}): Promise<NodeHome> {
-    return this.admin.home(options);
-  }
-
-  /**
-   * An older name of `admin.members`.
-   *
-   * @deprecated Use `admin.members`.
-   */
-  async members(options: CallOptions = {}): Promise<Members> {
-    return this.admin.members(options);
-  }
-
-  /**
-   * An older name of `admin.join`.
-   *
-   * @deprecated Use `admin.join`.
-   */
-  async join(node: Joiner, options: CallOptions = {}): Promise<Members> {
-    return this.admin.join(node, options);
-  }
-
-  /**
-   * An older name of `admin.changeMembership`.
-   *
-   * @deprecated Use `admin.changeMembership`.
-   */
-  async changeMembership(
-    change: MemberChange,
-    ifAt: LogPosition | null,
-    options: CallOptions = {},
-  ): Promise<Members> {
-    return this.admin.changeMembership(change, ifAt, options);
   }
 
   /**

@@ -4,12 +4,11 @@
 // applied at most once (invariants S2, S3). Watches resume without gaps or duplicates (W1, W2). A
 // holder considers its lease lost before the cluster does (L3), and a lock is granted only after a
 // linearizable read or write (L4).
-export type { Added } from './added.ts';
 export type { Admin } from './admin.ts';
 export { checkDuration } from './arguments/arguments.ts';
 export type { OptionRules } from './arguments/options.ts';
 export { captureOptions, checkOptionNames } from './arguments/options.ts';
-export type { DeleteOptions, SetOptions, SetTerms } from './arguments/write-arguments.ts';
+export type { DeleteOptions, SetOptions } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
 export type { Config, ConfigOptions, ConfigStatus } from './config/config.ts';
 export { setPromiseGuard } from './config/promise-guard.ts';

@@ -32,7 +32,7 @@ import {
   parseSetArguments,
   parseWindowOptions,
   parseWriteArguments,
-  type SetTerms,
+  type SetOptions,
 } from './arguments/write-arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { ClientComponents } from './components.ts';
@@ -195,25 +195,11 @@ export class Namespace {
    *
    * @throws The same errors as `get`; `SyntaxError` if the body is not valid JSON; `InvalidValueError`.
    */
-  async getJson<
-    Value = unknown,
-    // Never inferred. A call gets the default, because programs of 0.5.0 pass options with their own `schema`.
-    // `Parameters` gets the constraint, because programs of 0.6.0 read `schema` from it, and those of 0.5.0
-    // forward it with any `Value`. A union or overloads would break programs that extend or wrap this type.
-    // oxlint-disable-next-line typescript/no-explicit-any -- no other type is assignable in both directions
-    Extra extends { value: any; schema: undefined } = { value: never; schema: any },
-  >(
+  async getJson<Value = unknown>(
     path: string,
-    schemaOrOptions: ReadOptions &
-      Partial<Schema<Value | Extra['value']>> & {
-        readonly schema?: Schema<Value> | Extra['schema'] | undefined;
-      } & {
-        // Gives an inline schema the contextual type that `any` removes.
-        readonly schema?:
-          | Schema<Value>
-          | (unknown extends Extra['schema'] ? NonNullable<unknown> | null : never)
-          | undefined;
-      } = {},
+    schemaOrOptions:
+      | Schema<Value>
+      | (ReadOptions & { readonly schema?: Schema<Value> | undefined }) = {},
   ): Promise<Value | undefined> {
     const { options, schema } = separateSchema<Value>(schemaOrOptions);
     const file = await this.get(path, options);
@@ -258,21 +244,13 @@ export class Namespace {
   set(
     path: string,
     body: Uint8Array | string,
-    terms?: SetTerms | number,
-    options?: LeaseOptions,
-  ): Promise<number>;
-  // This overload also accepts a numeric guard, so that a user's implementation with only this
-  // signature still satisfies the type of `set`.
-  set(
-    path: string,
-    body: Uint8Array | string,
-    guard: number,
+    terms?: SetOptions | number,
     options?: LeaseOptions,
   ): Promise<number>;
   async set(
     path: string,
     body: Uint8Array | string,
-    ...terms: [(SetTerms | number)?, LeaseOptions?]
+    ...terms: [(SetOptions | number)?, LeaseOptions?]
   ): Promise<number> {
     const action = `Cannot set ${checkString(path, 'path')}`;
     const bytes = copyBody(body);
@@ -314,7 +292,7 @@ export class Namespace {
    *
    * @throws The same errors as `set`; `TypeError` if the value has no JSON form.
    */
-  async setJson(path: string, value: unknown, options: SetTerms = {}): Promise<number> {
+  async setJson(path: string, value: unknown, options: SetOptions = {}): Promise<number> {
     const text = JSON.stringify(value) as string | undefined;
     if (text !== undefined) return this.set(path, text, options);
     const action = `Cannot set ${checkString(path, 'path')}`;
@@ -433,15 +411,6 @@ export class Namespace {
   }
 
   /**
-   * An older name of `createNumbered`.
-   *
-   * @deprecated Use `createNumbered`.
-   */
-  create(prefix: string, body: Uint8Array | string, options: LeaseOptions = {}): Promise<Created> {
-    return this.createNumbered(prefix, body, options);
-  }
-
-  /**
    * Atomically adds `delta` to the integer in the file at `path`, and returns the sum and the
    * revision. A missing file counts as 0. With a `ttl`, a new counter is deleted after that time, and
    * an existing one keeps its expiry. If it has none, the client warns; see `countInWindow`.
@@ -545,7 +514,7 @@ export class Namespace {
    * @throws ERR_CANCELLED if the signal is aborted; ERR_LOCK_LOST if the cluster was unreachable
    * for the length of the lease, or the waiter's file was deleted; ERR_BAD_ARGUMENT if the function of
    * `withLock` on the same path awaits this call, because locks are not reentrant; the errors of `grant`
-   * and `create`.
+   * and `createNumbered`.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
     const captured = captureLockOptions(options, lockRules);
@@ -751,15 +720,6 @@ export class Namespace {
    */
   async revision(options: CallOptions = {}): Promise<number> {
     return this.#requests.fetchRevision(captureOptions(options, callRules));
-  }
-
-  /**
-   * An older name of `revision`.
-   *
-   * @deprecated Use `revision`.
-   */
-  rev(options: CallOptions = {}): Promise<number> {
-    return this.revision(options);
   }
 
   /**

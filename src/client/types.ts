@@ -224,8 +224,7 @@ export type CountOptions = CallOptions & {
    * counts do not extend it. From 1 s to 24 h. Any other value, such as a number, is ignored with a
    * warning.
    */
-  // oxlint-disable-next-line typescript/no-explicit-any -- Programs of earlier releases pass objects with a `ttl` of their own.
-  readonly ttl?: any;
+  readonly ttl?: string;
   /** Like `ttl`, in milliseconds. */
   readonly ttlMs?: number;
 };

@@ -57,14 +57,11 @@ test('move resolves a wildcard too', async () => {
   expect(await readAddress()).toBe('10.0.0.5:2');
 });
 
-test('with several addresses, a port is rejected and a wildcard gets the first', async () => {
+test('with several addresses, a port alone and a wildcard are rejected', async () => {
   const hosts = ['10.0.0.5', '172.17.0.1'];
-  const warnings = collectWarnings();
   const choice = /pass one of them as "address": 10.0.0.5:80, 172.17.0.1:80$/;
   await expect(registerOn(hosts, { port: 80 })).rejects.toThrow(choice);
-  const { readAddress } = await registerOn(hosts, { address: '0.0.0.0:80' });
-  expect(await readAddress()).toBe('10.0.0.5:80');
-  expect(warnings).toEqual([expect.stringMatching(choice)]);
+  await expect(registerOn(hosts, { address: '0.0.0.0:80' })).rejects.toThrow(choice);
 });
 
 test('follows the machine to a new address, but not to loopback or a bridge', async () => {

@@ -49,6 +49,11 @@ describe('an option mistake that would drop a condition', () => {
   });
 });
 
+it('rejects a schema that getJson cannot apply, instead of returning an unchecked value', async () => {
+  const { client } = begin();
+  await expect(client.getJson('/a', { schema: {} })).rejects.toThrow('must be a Standard Schema');
+});
+
 describe('any other option mistake', () => {
   it.each([
     [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
@@ -58,7 +63,6 @@ describe('any other option mistake', () => {
     [(c) => c.createNumbered('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
     [(c) => c.createNumbered('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
     [(c) => c.get('/a', { colour: 'red', size: undefined }), 'the options are revision, local'],
-    [(c) => c.getJson('/a', { schema: {} }), 'no option "schema"'],
     [(c) => c.count('/a', 1, { lease: 1 }), 'no option "lease"'],
     [(c) => c.count('/a', 1, { ttl: 1 }), 'will not expire'],
     [(c) => c.count('/a', 1, { expiresIn: 1 }), 'did you mean "ttl"?'],

@@ -19,14 +19,12 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   keys: (client, bounds) => client.keys('a').next(bounds),
   countInWindow: (client, bounds) => client.countInWindow('/a', 1, { ttl: '1m', ...bounds }),
   createNumbered: (client, bounds) => client.createNumbered('/a/', '', bounds),
-  create: (client, bounds) => client.create('/a/', '', bounds),
   count: (client, bounds) => client.count('/a', 1, bounds),
   transact: (client, bounds) => client.transact({ ifTrue: [del('/a')] }, bounds),
   grant: (client, bounds) => client.grant(1000, bounds),
   revoke: (client, bounds) => client.revoke(7, bounds),
   renew: (client, bounds) => client.renew(7, bounds),
   lease: (client, bounds) => client.lease(7, bounds),
-  rev: (client, bounds) => client.rev(bounds),
   revision: (client, bounds) => client.revision(bounds),
   self: (client, bounds) => client.self(bounds),
   stat: (client, bounds) => client.stat('/a', bounds),
@@ -41,11 +39,11 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   follow: (client, bounds) => client.follow('/a', bounds).next(),
   service: (client, bounds) => client.service('a', bounds),
   register: (client, bounds) => client.register('a', { address: '10.0.0.5:80' }, bounds),
-  status: (client, bounds) => client.status(bounds),
-  home: (client, bounds) => client.home(bounds),
-  members: (client, bounds) => client.members(bounds),
+  status: (client, bounds) => client.admin.status(bounds),
+  home: (client, bounds) => client.admin.home(bounds),
+  members: (client, bounds) => client.admin.members(bounds),
   join: (client, bounds) =>
-    client.join(
+    client.admin.join(
       {
         nodeId: someNode,
         address: 'n9:1',
@@ -75,8 +73,8 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   campaign: (client, bounds) => client.campaign('/a', 'me', bounds),
   leader: (client, bounds) => client.leader('/a', bounds),
   observe: (client, bounds) => client.observe('/a', bounds).next(),
-  health: (client, bounds) => client.health(bounds),
-  logLevel: (client, bounds) => client.logLevel(null, bounds),
+  health: (client, bounds) => client.admin.health(bounds),
+  logLevel: (client, bounds) => client.admin.logLevel(null, bounds),
   surveyConfig: (client, bounds) =>
     client.admin.surveyConfig({ files: [], isOffer: false, revision: 0, waitMs: 1 }, bounds),
   lostValues: (client, bounds) => client.admin.lostValues({ recheck: 'none', from: 0 }, bounds),
@@ -89,9 +87,9 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   history: (client, bounds) =>
     client.admin.history({ glob: '/a', unit: 'oldest', after: 0, includesBodies: false }, bounds),
   finishUpgrade: (client, bounds) => client.admin.finishUpgrade(bounds),
-  transferLeadership: (client, bounds) => client.transferLeadership(null, bounds),
+  transferLeadership: (client, bounds) => client.admin.transferLeadership(null, bounds),
   changeMembership: (client, bounds) =>
-    client.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
+    client.admin.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
 };
 /** Members that do not take a signal. */
 const membersWithoutSignal = [
@@ -113,7 +111,7 @@ const numbered = [
   'set',
   'delete',
   'nop',
-  'create',
+  'createNumbered',
   'count',
   'transact',
   'grant',
@@ -144,9 +142,11 @@ async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<u
 describe('a signal', () => {
   it('is accepted by every method that waits', () => {
     const { admin } = new World(0).client();
-    const methods = [Client.prototype, Object.getPrototypeOf(admin)].flatMap(
-      Object.getOwnPropertyNames,
-    );
+    const methods = [
+      Client.prototype,
+      Object.getPrototypeOf(Client.prototype),
+      Object.getPrototypeOf(admin),
+    ].flatMap(Object.getOwnPropertyNames);
     const names = new Set(methods.filter((name) => !membersWithoutSignal.includes(name)));
     expect([...names].sort()).toEqual(Object.keys(waits).sort());
   });
@@ -203,7 +203,7 @@ describe('a signal', () => {
       const world = new World();
       const client = world.client();
       await client.nop();
-      world.fates(name, 'mute');
+      world.fates(name === 'createNumbered' ? 'create' : name, 'mute');
       const outcome = await aborted((signal) => must(waits[name], name)(client, { signal }));
       expect(outcome).toMatchObject({ code: 'ERR_CANCELLED', effect: 'unknown' });
     },
@@ -270,6 +270,6 @@ it('adds one listener to a signal shared by many calls, and removes it afterward
   await settle();
   for (const read of reads) expect(read.of()).toMatchObject({ code: 'ERR_CANCELLED' });
   const later = new AbortController();
-  expect(await client.rev({ signal: later.signal })).toBe(1);
+  expect(await client.revision({ signal: later.signal })).toBe(1);
   expect(getEventListeners(later.signal, 'abort')).toHaveLength(0);
 });

@@ -150,6 +150,10 @@ describe('the package, installed into an empty project', () => {
       const c: string | undefined = await client.getJson('/a', z.number());
       const d = await client.getJson('/a', { schema: v.number(), local: true });
       d?.toFixed();
+      // @ts-expect-error
+      const e: string | undefined = await client.getJson('/a', { schema: z.number() });
+      // @ts-expect-error
+      await client.count('/a', 1, { ttl: 30 });
       const fake: Pick<Client, 'register' | 'getJson'> = {
         register: (name, instance, options) => client.register(instance.address.trim(), instance, options),
         getJson: (path, options) => client.getJson(path, options),

@@ -38,7 +38,7 @@ async function watchTable(
 ): Promise<void> {
   const failed = new AbortController();
   const signal = AbortSignal.any([connectionSignal, failed.signal]);
-  const { clusterName, lineage } = await client.members({ signal });
+  const { clusterName, lineage } = await client.admin.members({ signal });
   table.setCluster({
     name: clusterName,
     id: lineage?.clusterId ?? '',

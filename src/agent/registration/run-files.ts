@@ -81,7 +81,7 @@ export async function readRunFiles(
 ): Promise<ClusterSnapshot> {
   const paths = runPaths(options.name);
   const [{ lineage: ids }, queue, first, unkept] = await Promise.all([
-    client.members(bounds),
+    client.admin.members(bounds),
     client.walk(`${paths.lock}/*`, bounds).toArray(),
     client.get(paths.data, bounds),
     client.get(paths.unkept, bounds).catch(ignoreDenial),

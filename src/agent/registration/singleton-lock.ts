@@ -324,7 +324,7 @@ export class SingletonLock {
   }
 
   async #identifyCluster(client: Client, signal: AbortSignal): Promise<void> {
-    const { lineage } = await client.members({ signal });
+    const { lineage } = await client.admin.members({ signal });
     this.#clusterId = lineage?.clusterId ?? '';
     this.#epoch = lineage !== null && lineage.epoch > 1 ? ` ${formatEpoch(lineage)}` : '';
   }

@@ -27,7 +27,9 @@ export async function parseBody(
   }
 }
 
-export type StoredDocument = FileContent & { readonly document: object | DocumentError };
+export type StoredDocument = Pick<FileContent, 'body' | 'revision' | 'created' | 'lease' | 'by'> & {
+  readonly document: object | DocumentError;
+};
 
 export async function readStored(
   { connect }: CommandContext,

@@ -34,17 +34,12 @@ export type SetOptions = LeaseOptions &
     readonly ifAbsent?: boolean;
     /**
      * Deletes the file after this time, such as `'30s'` or `'10m'`, unless it is written again. The
-     * file outlives the client. From 1 s to 24 h. `set` accepts only a string, but your own
-     * options may extend this type with another `ttl`.
+     * file outlives the client. From 1 s to 24 h.
      */
-    // oxlint-disable-next-line typescript/no-explicit-any -- Programs of 0.4.0 intersect it with a number, and those of 0.5.0 read a string.
-    readonly ttl?: any;
+    readonly ttl?: string;
     /** Like `ttl`, in milliseconds. */
     readonly ttlMs?: number;
   };
-
-/** `SetOptions` as `set` accepts them. */
-export type SetTerms = Omit<SetOptions, 'ttl'> & { readonly ttl?: string };
 
 /** The options of `Namespace.delete`. */
 export type DeleteOptions = CallOptions & Condition;
@@ -86,7 +81,6 @@ export function parseCountOptions(given: CountOptions): {
     if (hasTtl) return { ...parsed, ttlMs: parseTtl(ttl) };
     return { ...parsed, ttlMs: ttlMs === null ? null : checkLeaseLength(ttlMs, 'ttlMs') };
   } catch (error) {
-    // Unlike `set`, `count` has always run with such a value.
     warn(`A counter will not expire, because its time to live is invalid. ${errorMessage(error)}`);
     return { ...parsed, ttlMs: null };
   }

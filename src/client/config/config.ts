@@ -1,7 +1,6 @@
 // Implements `Namespace.config`.
 import { limits } from '../../base/index.ts';
 import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
-import type { Added } from '../added.ts';
 import { checkInteger } from '../arguments/arguments.ts';
 import { captureOptions, configChangesRules, waitRules } from '../arguments/options.ts';
 import type { PathPrefix } from '../arguments/path-prefix.ts';
@@ -51,7 +50,6 @@ export type Config<Value> = {
   readonly close: () => void;
   /** Supports `using`, which calls `close`. */
   readonly [Symbol.dispose]: () => void;
-} & Added<{
   /** The revision of `value`, and whether it is what the cluster stores. */
   readonly status: ConfigStatus;
   /**
@@ -60,7 +58,7 @@ export type Config<Value> = {
    * @throws InvalidValueError if the stored value is then invalid; ERR_TIMEOUT; ERR_STOPPED after `close`.
    */
   readonly waitForRevision: (revision: number, options?: WaitOptions) => Promise<Value>;
-}>;
+};
 
 /**
  * The options of `Namespace.config`. `timeoutMs` applies to the first read; aborting `signal` later

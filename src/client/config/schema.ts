@@ -38,16 +38,19 @@ export const isSchema = (value: unknown): value is Schema =>
   typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
 
 /** A schema, or the options of a read with an optional `schema`. */
-type JsonOptions<Value> = ReadOptions &
-  Partial<Schema<Value>> & { readonly schema?: Schema<Value> | undefined };
+type JsonOptions<Value> =
+  | Schema<Value>
+  | (ReadOptions & { readonly schema?: Schema<Value> | undefined });
 
 export function separateSchema<Value>(first: JsonOptions<Value>): {
   readonly schema: Schema<Value> | null;
   readonly options: ReadOptions | undefined;
 } {
   if (isSchema(first)) return { schema: first, options: undefined };
-  if (!isSchema(first?.schema)) return { schema: null, options: first };
+  if (first?.schema === undefined) return { schema: null, options: first };
   const { schema, ...options } = first;
+  if (!isSchema(schema))
+    throw new TypeError('The option "schema" must be a Standard Schema, as zod and valibot create');
   return { schema, options };
 }
 

@@ -61,7 +61,6 @@ export type {
 export type { ClusterUri, InvalidUri } from '../discovery/index.ts';
 export { parseUri } from '../discovery/index.ts';
 export type {
-  Added,
   Admin,
   CallOptions,
   CampaignOptions,
@@ -130,7 +129,6 @@ export type {
   Service,
   ServiceOptions,
   SetOptions,
-  SetTerms,
   Transaction,
   Updater,
   WaitOptions,

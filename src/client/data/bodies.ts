@@ -1,6 +1,5 @@
 import { errorMessage, type LeaseId, type Revision, toExportText } from '../../base/index.ts';
 import type { NativeEvent, NativeFile, WrittenBy } from '../../protocol/native/index.ts';
-import type { Added } from '../added.ts';
 
 /** `Buffer` if the program has Node's type definitions, otherwise `Uint8Array`. */
 // oxlint-disable-next-line no-restricted-globals -- Only the type is used.
@@ -58,13 +57,6 @@ function inspectBodies(
 
 Object.defineProperty(BodyReader.prototype, inspectKey, { value: inspectBodies, writable: true });
 
-/**
- * The base class of results that have a body. Programs may build such results without the methods.
- *
- * @alias
- */
-export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = BodyReader;
-
 /*
  * A decoded body is a view of its message, so retaining a small body would retain the whole
  * message. Each result therefore gets a copy. The classes assign every field, because spreading
@@ -73,7 +65,7 @@ export const WithBody: abstract new () => Added<Omit<BodyReader, 'body'>> = Body
 const copyBytes = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
 
 /** The content and metadata of a file. */
-export class FileContent extends WithBody {
+export class FileContent extends BodyReader {
   readonly body: Uint8Array;
   /** The revision of the file's last write. */
   readonly revision: number;
@@ -120,7 +112,7 @@ export class WalkedFile extends FileContent {
  * One change to a file, or a nop (whose path is `/`). The body is empty unless the kind is `set`.
  * Each event has its own revision.
  */
-export class Event extends WithBody {
+export class Event extends BodyReader {
   readonly kind: 'set' | 'delete' | 'nop';
   readonly path: string;
   readonly body: Uint8Array;

@@ -1,5 +1,4 @@
 import { ClusterError, sameBytes, truncateForMessage } from '../../base/index.ts';
-import type { Added } from '../added.ts';
 import type { EventOptions, FileStat, ReadOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { Event, WalkedFile } from './bodies.ts';
@@ -21,11 +20,10 @@ export type FileChange = {
 };
 
 /** The files that `Namespace.follow` yields, by path. */
-export type FollowedFiles = ReadonlyMap<string, FollowedFile> &
-  Added<{
-    /** The differences from the previous result. In the first result, every file is new. */
-    readonly changes: readonly FileChange[];
-  }>;
+export type FollowedFiles = ReadonlyMap<string, FollowedFile> & {
+  /** The differences from the previous result. In the first result, every file is new. */
+  readonly changes: readonly FileChange[];
+};
 
 type FollowClient = ChangesClient & {
   stat(path: string, options: ReadOptions): Promise<FileStat | null>;
@@ -46,7 +44,8 @@ export async function* followFiles(
 ): AsyncGenerator<FollowedFiles, undefined> {
   const files = new Map<string, FollowedFile>();
   let latest: readonly FileChange[] = [];
-  const result = Object.defineProperty(files, 'changes', { get: () => latest });
+  const result = Object.defineProperty(files, 'changes', { get: () => latest }) as typeof files &
+    FollowedFiles;
   try {
     for await (const changes of streamChanges(client, glob, options, beforeRetry)) {
       const [first] = changes;

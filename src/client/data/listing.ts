@@ -1,5 +1,4 @@
 import { comparePaths, type Path } from '../../core/paths/index.ts';
-import type { Added } from '../added.ts';
 
 /** One page of a listing, as of revision `at`. */
 export type Page<T> = {
@@ -32,10 +31,9 @@ export type Listing<T> = AsyncIterableIterator<T, undefined> & {
   readonly at: number | null;
   /** The age of the state that was read; see `Reading.ageMs`. */
   readonly ageMs: number | null;
-} & Added<{
-    /** Returns all remaining items. */
-    readonly toArray: () => Promise<T[]>;
-  }>;
+  /** Returns all remaining items. */
+  readonly toArray: () => Promise<T[]>;
+};
 
 /**
  * Creates a listing that fetches pages on demand. Every page is read at the revision of the first.

@@ -8,7 +8,6 @@ import {
 } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
-import type { Added } from '../added.ts';
 import { callRules, captureOptions } from '../arguments/options.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { CallOptions } from '../types.ts';
@@ -58,7 +57,7 @@ export type Lease = {
    * retrying in the background until it is closed.
    */
   readonly release: (options?: CallOptions) => Promise<void>;
-} & Added<Releasable>;
+} & Releasable;
 
 /** Supports `await using`, which calls `release` and ignores its errors. */
 export type Releasable = { readonly [Symbol.asyncDispose]: () => Promise<void> };

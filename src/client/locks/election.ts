@@ -7,7 +7,6 @@ import {
 } from '../../base/index.ts';
 import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { Added } from '../added.ts';
 import { BodyReader } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
 import type { PendingWork } from '../transport/pending-work.ts';
@@ -26,7 +25,7 @@ import { childPath, type QueueFile, type QueueReader, readQueueHead } from './qu
 export type CampaignOptions = Omit<LockOptions, 'body'>;
 
 /** The current leader of an election. `body` is the same as `value`. */
-export type Leader = Added<BodyReader> & {
+export type Leader = BodyReader & {
   /** The path of the leader's file. */
   readonly path: string;
   /** The value that the leader campaigned with, or last proclaimed. */

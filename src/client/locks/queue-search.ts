@@ -27,7 +27,7 @@ export type SeenEntry = { readonly path: string; readonly seenAtRevision: number
 
 /** Enough for all entries whose names differ only in the last digit. */
 const pageSize = 10;
-/** `create` names an entry by its revision, in this many digits. Other files are ignored. */
+/** `createNumbered` names an entry by its revision, in this many digits. Other files are ignored. */
 const nameDigits = 16;
 const sequenceName = /\/[0-9]{16}$/;
 

@@ -1,7 +1,6 @@
 // The address under which an instance is published.
 import { isRecord } from '../../base/index.ts';
 import { normaliseInstanceAddress } from '../../core/services/index.ts';
-import { warn } from '../warnings.ts';
 
 /** The addresses of the machine on which the client runs. */
 export type OwnAddresses = {
@@ -35,11 +34,9 @@ export function followInstanceAddress(instance: unknown, own: OwnAddresses): () 
   const listening = whole ?? joinHostAndPort(address, port);
   const all = own.listReachable(listening);
   if (all.length === 1) return own.follow(listening);
-  const ambiguity = `this machine has ${all.length} addresses; pass one of them as "address": ${all.join(', ')}`;
-  if (whole === null) throw new TypeError(`Cannot register ${listening}: ${ambiguity}`);
-  // Programs for 0.5.0 and earlier pass a wildcard in this form, and must not fail.
-  warn(`${listening} is registered as ${all[0]}, but ${ambiguity}`);
-  return own.follow(listening);
+  throw new TypeError(
+    `Cannot register ${listening}: this machine has ${all.length} addresses; pass one of them as "address": ${all.join(', ')}`,
+  );
 }
 
 function joinHostAndPort(address: unknown, port: unknown): string {

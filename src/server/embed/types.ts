@@ -1,5 +1,4 @@
 import type { Client, ConnectOptions } from '../../client/connect/index.ts';
-import type { Added } from '../../client/index.ts';
 
 /**
  * The options of `startNode`. The equivalent `doozerd` flags are in parentheses.
@@ -251,21 +250,20 @@ export type StartClusterOptions = Pick<
 };
 
 /** A node of `startCluster`. `stop` makes it leave the cluster. */
-export type ClusterNode = RunningNode &
-  Added<{
-    /**
-     * Stops the node as if it had failed. It remains a member for at least `silenceMs`, and the
-     * cluster is unavailable while a majority of its nodes has crashed.
-     */
-    readonly crash: () => Promise<void>;
-    /**
-     * Starts the node again after `stop` or `crash`, at the same address and with its data. If no
-     * other node is down, it resolves only when all nodes are voters again.
-     *
-     * @throws ERR_STOPPED after `cluster.stop()`; the errors of `startNode`.
-     */
-    readonly start: () => Promise<void>;
-  }>;
+export type ClusterNode = RunningNode & {
+  /**
+   * Stops the node as if it had failed. It remains a member for at least `silenceMs`, and the
+   * cluster is unavailable while a majority of its nodes has crashed.
+   */
+  readonly crash: () => Promise<void>;
+  /**
+   * Starts the node again after `stop` or `crash`, at the same address and with its data. If no
+   * other node is down, it resolves only when all nodes are voters again.
+   *
+   * @throws ERR_STOPPED after `cluster.stop()`; the errors of `startNode`.
+   */
+  readonly start: () => Promise<void>;
+};
 
 /** An in-memory cluster that runs in this program. */
 export type RunningCluster = {

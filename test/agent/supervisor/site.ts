@@ -239,7 +239,15 @@ class Site {
   }
 
   async #startNode(data) {
-    const argv = [join(top, 'bin/doozerd.js'), '-l', this.address, '-w', 'false', '-data', data];
+    const argv = [
+      join(top, 'bin/doozerd.js'),
+      '-l',
+      this.address,
+      '-w',
+      'false',
+      '--data-dir',
+      data,
+    ];
     this.#node = launch([process.execPath, ...argv], { cwd: this.folder });
     await until(() => (this.#node.err + this.#node.out).includes('listening'), 'the node');
   }

@@ -72,7 +72,6 @@ export const requestRows: Record<string, LibraryRow> = {
   'Namespace.set (ttl)': writing((client, path) => client.set(path, '1', { ttl: '1h' })),
   'Namespace.setJson': writing((client, path) => client.setJson(path, {})),
   'Namespace.update': writing((client, path) => client.update(path, () => '1')),
-  'Namespace.create': writing((client, path) => client.create(`${path}/`, '1')),
   'Namespace.createNumbered': writing((client, path) => client.createNumbered(`${path}/`, '1')),
   'Namespace.count': writing((client, path) => client.count(path, 1), {
     hasHappened: async (observer, path) => {
@@ -152,21 +151,25 @@ export const requestRows: Record<string, LibraryRow> = {
   'Client.self': querying((client) => client.self()),
   'Client.lease': querying((client) => client.lease(1)),
   'Namespace.renew': querying((client) => client.renew(1)),
-  'Namespace.revision Namespace.rev': querying((client) => client.rev()),
-  'Client.status Admin.status': querying((client) => client.status()),
-  'Client.health Admin.health': querying((client) => client.health()),
-  'Client.logLevel Admin.logLevel': querying((client) => client.logLevel(null)),
-  'Client.home Admin.home': querying((client) => client.home()),
-  'Client.members Admin.members': querying((client) => client.members()),
+  'Namespace.revision': querying((client) => client.revision()),
+  'Admin.status': querying((client) => client.admin.status()),
+  'Admin.health': querying((client) => client.admin.health()),
+  'Admin.logLevel': querying((client) => client.admin.logLevel(null)),
+  'Admin.home': querying((client) => client.admin.home()),
+  'Admin.members': querying((client) => client.admin.members()),
   // The cluster rejects these three, which would otherwise change it for all rows.
-  'Client.transferLeadership Admin.transferLeadership': querying((client) =>
-    client.transferLeadership(nodeId),
+  'Admin.transferLeadership': querying((client) => client.admin.transferLeadership(nodeId)),
+  'Admin.changeMembership': querying((client) =>
+    client.admin.changeMembership({ kind: 'remove', id: nodeId }, null),
   ),
-  'Client.changeMembership Admin.changeMembership': querying((client) =>
-    client.changeMembership({ kind: 'remove', id: nodeId }, null),
-  ),
-  'Client.join Admin.join': querying((client) =>
-    client.join({ nodeId, address: 'z:1', clusterName: 'other', lineage: null, seenAt: null }),
+  'Admin.join': querying((client) =>
+    client.admin.join({
+      nodeId,
+      address: 'z:1',
+      clusterName: 'other',
+      lineage: null,
+      seenAt: null,
+    }),
   ),
   'Admin.finishUpgrade': querying((client) => client.admin.finishUpgrade()),
   'Admin.connections': querying((client) => client.admin.connections()),
