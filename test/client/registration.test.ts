@@ -36,6 +36,15 @@ describe('a registration', () => {
     expect(JSON.parse(cluster.textAt(file) ?? '')).toEqual({ address: web.address });
   });
 
+  it('masks a password in a reported reason', async () => {
+    const { cluster, registration, world } = await registered();
+    registration.report('failing', `no reply from postgres://app:${'x'.repeat(300)}@db`);
+    await world.settle();
+    expect(JSON.parse(cluster.textAt(file) ?? '').reason).toBe(
+      'no reply from postgres://app:(hidden)@db',
+    );
+  });
+
   it('writes reported changes, and coalesces them to the latest', async () => {
     const { cluster, registration, world } = await registered();
     const { revision } = cluster;

@@ -2,6 +2,7 @@ import { type ClientRequest, get as getHttp, type IncomingMessage } from 'node:h
 import { get as getHttps } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import { limits, trimBlanks, truncateForMessage } from '../../base/index.ts';
+import { maskSecretsInUrl } from '../../core/secrets/index.ts';
 import { getAddressHost, getAddressPort, stripHostBrackets } from '../../io/system/index.ts';
 import { networkReasons } from '../../io/tls/index.ts';
 import { isOwnAddress } from './address.ts';
@@ -96,7 +97,7 @@ async function attemptCheck(
   address: string,
   { headers, hostHeader = address, signal, timeoutMs = limits.checkTimeoutMs }: CheckOptions,
 ): Promise<CheckFailure | null> {
-  const label = check.kind === 'tcp' ? address : `GET ${check.path}`;
+  const label = check.kind === 'tcp' ? address : `GET ${maskSecretsInUrl(check.path)}`;
   return new Promise((resolve) => {
     const started =
       check.kind === 'tcp'

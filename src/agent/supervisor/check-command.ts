@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { stripVTControlCharacters } from 'node:util';
 import { limits, truncateForMessage } from '../../base/index.ts';
+import { maskSecrets } from '../../core/secrets/index.ts';
 import { originalEnvironment, prepareShellLine } from './environment.ts';
 import { readProcess, sendSignal, terminateRun } from './processes.ts';
 import { trySpawn } from './try-spawn.ts';
@@ -17,7 +19,7 @@ const outputDrainMs = 200;
 
 /**
  * Runs a shell command as a health check. Returns `null` if it exits with status 0, or else a
- * reason with its last line of output. The reason omits the command, which may contain a password.
+ * reason with its last line of output. The reason masks likely secrets, and omits the command, which may contain one.
  * At the timeout, or when `signal` aborts, the command is killed with all its descendants.
  */
 export async function runCheckCommand(
@@ -94,9 +96,9 @@ export async function runCheckCommand(
 }
 
 function formatLastLine(output: Buffer): string {
+  // Mask first, because a secret may be recognisable only by an earlier line or by the part that is cut off.
   const last =
-    output
-      .toString()
+    maskSecrets('/', stripVTControlCharacters(output.toString()))
       .trim()
       .split(/[\r\n]/)
       .at(-1) ?? '';

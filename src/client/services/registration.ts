@@ -7,6 +7,7 @@ import {
   type Prng,
   utf8,
 } from '../../base/index.ts';
+import { maskSecretsInMessage } from '../../core/secrets/index.ts';
 import {
   checkServiceName,
   formatInstance,
@@ -128,7 +129,7 @@ export function validateInstance(
   const lengthMs = checkLeaseLength(options.lengthMs ?? limits.serviceLengthMs, 'lengthMs');
   const instance = parseInstance(utf8(JSON.stringify({ ...rest, address, lengthMs })));
   if (typeof instance === 'string') throw new TypeError(`Cannot register: ${instance}`);
-  return { id, instance };
+  return { id, instance: { ...instance, reason: maskSecretsInMessage(instance.reason) } };
 }
 
 function validateAddress(given: string): string {
@@ -207,7 +208,7 @@ export class ActiveRegistration implements Registration {
     this.#instance = {
       ...this.#instance,
       state,
-      reason: reason.slice(0, reasonLengthMax),
+      reason: maskSecretsInMessage(reason).slice(0, reasonLengthMax),
       portTaken,
     };
     this.#wakeSyncLoop();

@@ -1,4 +1,4 @@
-// Recognises likely secrets, so that the web view, diffs and errors do not show them by accident.
+// Recognises likely secrets, so that the web view, diffs, logs and errors do not show them by accident.
 // Start at `maskSecrets`. The rule is a guess and no access control. Any client may write the text,
 // so every search takes linear time.
 export { isKubernetesSecret } from './kubernetes.ts';
@@ -9,3 +9,4 @@ export {
   maskVersions,
   secretMask,
 } from './mask.ts';
+export { maskSecretsInUrl } from './url.ts';

@@ -73,6 +73,12 @@ describe('an HTTP check', () => {
     const failure = await probe({ check: 'http:/', 'check-timeout': '50ms' }, address);
     expect(failure).toBe('GET /: no response within 0.05 s');
   });
+
+  it('masks a secret in the query of a failed check', async () => {
+    const { address } = await silentPort();
+    const options = { check: 'http:/health?token=hunter2', 'check-timeout': '50ms' };
+    expect(await probe(options, address)).toMatch(/^GET \/health\?token=\(hidden\): /);
+  });
 });
 
 describe('a command check', () => {
@@ -85,8 +91,23 @@ describe('a command check', () => {
   });
 
   it('reports the last line of output, without control characters or secrets', async () => {
-    const failure = await probe({ check: "cmd:printf 'a\\nb\\033c?sk=hush\\n' >&2; exit 3" });
+    const failure = await probe({ check: "cmd:printf 'a\\nb\\007c?sk=hush\\n' >&2; exit 3" });
     expect(failure).toBe('the command exited with status 3: b c?sk=***');
+  });
+
+  it.each([
+    ['cannot reach postgres://app:hunter2@db', 'cannot reach postgres://app:(hidden)@db'],
+    [`postgres://app:${'hunter2'.repeat(20)}@db`, 'postgres://app:(hidden)@db'],
+    ['\x1b[1mDB_PASSWORD\x1b[0m=hunter2', 'DB_PASSWORD=(hidden)'],
+    ['-----BEGIN PRIVATE KEY-----\nhunter2', '-----BEGIN PRIVATE KEY-----(hidden)'],
+    [
+      'password authentication failed for user "app"',
+      'password authentication failed for user "app"',
+    ],
+  ])('reports the output %j as %j', async (output, reported) => {
+    writeFileSync(join(directory, 'output'), output);
+    const failure = await probe({ check: 'cmd:cat output; exit 1' });
+    expect(failure).toBe(`the command exited with status 1: ${reported}`);
   });
 
   it.runIf(process.platform === 'linux').each(['timeout', 'abort'])(

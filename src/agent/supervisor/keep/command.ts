@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { maskSecrets } from '../../../core/secrets/index.ts';
 import { originalEnvironment, prepareShellLine } from '../environment.ts';
 import { readProcess, terminateRun } from '../processes.ts';
 import type { RunDirectory } from '../run-directory.ts';
@@ -31,7 +32,7 @@ const stderrDrainMs = 200;
  * Runs a command, and resolves when it exits with status 0. Kills it and its descendants if
  * `signal` aborts. First kills any command that a previous supervisor left running.
  *
- * @throws Error with the last line of its standard error.
+ * @throws Error with the last line of its standard error, in which likely secrets are masked.
  */
 export async function runCommand(
   run: RunDirectory,
@@ -79,7 +80,7 @@ export async function runCommand(
     const [status, signal] = (await once(child, 'exit')) as [number | null, string | null];
     if (status === 0 && killReason === '') return;
     await Promise.race([closed, sleep(stderrDrainMs)]);
-    const last = stderr.trim().split('\n').at(-1);
+    const last = maskSecrets('/', stderr).trim().split('\n').at(-1);
     const exitText = signal === null ? `status ${status}` : signal;
     throw new Error(
       `${optionName} failed: ${killReason || `${last || 'no error output'} (${exitText})`}`,

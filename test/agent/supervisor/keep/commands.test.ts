@@ -43,7 +43,11 @@ it('skips -load on the machine that ran last, and reports why -save fails', asyn
   const { state } = createTestRun('shop');
   const cluster = new Cluster();
   const { load } = copyCommands(join(state, 'data'), state);
-  const commands = { load, save: 'echo no room >&2; exit 3', cwd: state };
+  const commands = {
+    load,
+    save: 'echo no room in ftp://app:hunter2@store >&2; exit 3',
+    cwd: state,
+  };
   writeFileSync(join(state, 'saved'), 'saved');
   for (const [machine, log] of [
     ['here', 'load\n'],
@@ -55,7 +59,9 @@ it('skips -load on the machine that ran last, and reports why -save fails', asyn
     expect(await one.start()).toBe(true);
     expect(readFileSync(join(state, 'log'), 'utf8')).toBe(log);
     expect(await one.saveFinal()).toBe(false);
-    expect(one.view().problem).toBe('--save failed: no room (status 3)');
+    expect(one.view().problem).toBe(
+      '--save failed: no room in ftp://app:(hidden)@store (status 3)',
+    );
     one.data.reportUnsaved('');
     expect(one.lines.at(-1)).toContain('NOT SAVED: --save failed: no room');
   }
