@@ -84,6 +84,8 @@ it('sets options and wildcard hosts', async () => {
 *.shop.example  /a    web           sticky,strip
 `);
   expect((await run('--strip shop.example web')).errors).toContain('needs a path prefix');
+  expect((await run('--share shop.example web')).output).toBe('shop.example/  web --share\n');
+  expect((await run('--share --close shop.example web')).errors).toContain('cannot be combined');
   expect((await run('a.*.example web')).errors).toContain('must be the first label');
 });
 

@@ -132,6 +132,11 @@ export const gatewayLimits = {
   proxyIdleMax: 256,
   proxyIdleMs: 1000,
   /**
+   * Idle connections to one instance up to which a client that keeps sending bodies retains its own.
+   * With more, a new connection replaces the oldest one.
+   */
+  proxyBoundIdleMax: 64,
+  /**
    * How long a connection may have been idle for a request that cannot be retried. It is far below
    * the idle timeouts of servers. With an older connection, the request gets a new one.
    */

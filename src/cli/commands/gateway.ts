@@ -48,7 +48,7 @@ const flagTable = [
     valuePlaceholder: 'clients',
     isRepeatable: true,
     description:
-      'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
+      'clients that may use NAME.localhost and NAME.service.DOMAIN: loopback (default), private, none, all, or an address or network; may be repeated',
   },
   {
     name: 'access-log',
@@ -99,9 +99,9 @@ export const gateway = defineCommand({
   help: `Tracks the instances of all services, and keeps serving while the cluster is unreachable. It runs until SIGTERM or
 SIGINT. You can run any number of gateways.
 
-NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, by default only for clients with loopback or
-private addresses. In a forwarded request the proxy and every address in its headers must be allowed. Behind a
-TCP load balancer or NAT, where all clients look private, use --implicit none.`,
+NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, by default only for clients on this
+machine. In a forwarded request the proxy and every address in its headers must be allowed. A TCP load balancer or NAT
+gives all its clients its own address, so never allow that address. If one runs on this machine, use --implicit none.`,
   run: async ({ addHint, connectOptions, flags, terminal }) => {
     const { startGateway } = await import('../../agent/gateway/index.ts');
     const adminAddress = flags.admin ?? '127.0.0.1:8047';

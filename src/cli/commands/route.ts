@@ -58,6 +58,12 @@ export const route = defineCommand({
       description:
         'never reuse a connection to an instance; for servers that may leave a request body unread',
     },
+    {
+      name: 'share',
+      valuePlaceholder: null,
+      description:
+        'reuse a connection for other clients after a request with a body; only for servers that read or discard every body',
+    },
     { name: 'remove', valuePlaceholder: null, description: 'remove the route' },
     messageFlag,
   ],
@@ -71,12 +77,12 @@ shop.example that has no routes, and "-" matches all remaining hosts.
   doozer route --tag blue shop.example web  uses only instances with the tag
   doozer route --remove shop.example/api    removes a route
 
-Setting a route replaces its tag and options. Changes apply immediately to new requests. For private clients,
+Setting a route replaces its tag and options. Changes apply immediately to new requests. On a gateway's own machine,
 NAME.localhost and NAME.service.doozer reach the service NAME without a route.
 
 Without arguments, lists all routes, and warns about those without a usable instance: one that is passing and in rotation.
 A terminal also shows their number. With --json, each line is {"host", "path", "service", "tag", "usable"}, and has
-"sticky", "https", "strip" or "close" if that option is set.`,
+"sticky", "https", "strip", "close" or "share" if that option is set.`,
   run: async (context, [hostAndPath, service]) => {
     if (hostAndPath === undefined) return print(context);
     const { host, prefix } = parseHostAndPath(hostAndPath);
@@ -86,6 +92,12 @@ A terminal also shows their number. With --json, each line is {"host", "path", "
     if (to?.strip === '/') {
       throw new CliError(
         'Error: --strip needs a path prefix, as in shop.example/api',
+        status.usage,
+      );
+    }
+    if (to?.close && to.share) {
+      throw new CliError(
+        'Error: --close never reuses a connection, so it cannot be combined with --share',
         status.usage,
       );
     }

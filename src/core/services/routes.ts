@@ -22,10 +22,12 @@ export type Route = {
   readonly strip?: string;
   /** Each request gets its own connection to the instance. */
   readonly close?: true;
+  /** A connection to the instance serves any client, even after it has carried a body. */
+  readonly share?: true;
 };
 
 /** The options of a route, which are booleans in its file. A release ignores those that it does not know. */
-export const routeOptions = ['sticky', 'https', 'strip', 'close'] as const;
+export const routeOptions = ['sticky', 'https', 'strip', 'close', 'share'] as const;
 type RouteOption = (typeof routeOptions)[number];
 
 export const createRoute = (
@@ -39,6 +41,7 @@ export const createRoute = (
   ...(isOn('https') && { https: true }),
   ...(isOn('strip') && { strip: prefix }),
   ...(isOn('close') && { close: true }),
+  ...(isOn('share') && { share: true }),
 });
 
 export const enabledRouteOptions = (route: Route): RouteOption[] =>

@@ -8,7 +8,7 @@ import {
 } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { handleOutages } from '../../../src/agent/gateway/outage.ts';
 import { TableFile } from '../../../src/agent/gateway/table-file.ts';
@@ -58,6 +58,7 @@ async function started(path: string, atMs = Date.now()) {
 test('falls back to the saved table when the cluster does not respond in time', async () => {
   const { path } = await written();
   expect(statSync(path).mode & 0o777).toBe(0o600);
+  expect(statSync(dirname(path)).mode & 0o777).toBe(0o700);
   const { clock, end, lines, table } = await started(path, Date.now() + 60_000);
   await clock.advance(limits.tableWaitMs - 1);
   expect(table.isLoaded).toBe(false);

@@ -124,7 +124,7 @@ const escapeCharacter = (character: string): string =>
 function openLog(path: string): number {
   const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;
   try {
-    return openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, 0o640);
+    return openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, 0o600);
   } catch (error) {
     const message = `Cannot open the access log ${JSON.stringify(path)} (${getErrorCode(error)}); give a writable file, or - for standard output`;
     throw new ClusterError('ERR_BAD_ARGUMENT', message, { cause: error });

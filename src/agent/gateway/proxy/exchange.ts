@@ -5,7 +5,7 @@ import { pause } from '../../../io/async/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { RequestBody } from './body.ts';
 import type { RequestHead } from './head.ts';
-import { formatRequestHead, type RequestOrigin } from './headers.ts';
+import { formatRequestHead, isForwarded, type RequestOrigin } from './headers.ts';
 import type { ProxiedInstance } from './instance.ts';
 import type { ConnectionUser, InstanceConnection } from './instance-connection.ts';
 import type { ConnectionNeed } from './instance-pool.ts';
@@ -31,6 +31,8 @@ export type ExchangeDeps = {
   /** `null` unless the route is sticky. */
   readonly stickySession: StickySession | null;
   readonly reusesConnections: boolean;
+  /** A connection that has carried a body may serve other clients afterwards. */
+  readonly sharesAfterBody: boolean;
 };
 
 /** Idempotent methods (RFC 9110, 9.2.2). */
@@ -160,7 +162,10 @@ export class Exchange implements ConnectionUser {
   }
 
   #connect(instance: ProxiedInstance): void {
-    const connection = instance.connections.acquire(this.#connectionNeed());
+    const connection = instance.connections.acquire(
+      this.#connectionNeed(),
+      this.#deps.request.socket,
+    );
     connection.assign(this);
     this.#connection = connection;
     this.#isConnectionReused = connection.idleSinceMs !== null;
@@ -183,7 +188,7 @@ export class Exchange implements ConnectionUser {
   }
 
   onConnect(): void {
-    const { head, origin, request, reusesConnections, upgrade } = this.#deps;
+    const { head, origin, request, reusesConnections, sharesAfterBody, upgrade } = this.#deps;
     const [body, connection, instance] = [this.#body, this.#connection, this.#instance];
     if (connection === null || instance === null) return;
     clearTimeout(this.#connectOrResponseTimer);
@@ -197,18 +202,26 @@ export class Exchange implements ConnectionUser {
       upgrade: upgrade?.protocol ?? null,
       keepAlive: reusesConnections,
     });
-    // Faulty servers send a body in response to HEAD, which would arrive as the next response.
-    const mayReuse =
-      reusesConnections &&
-      upgrade === null &&
-      method !== 'HEAD' &&
-      (body === null || !bodyIgnoringMethods.has(method));
+    const mayReuse = this.#mayReuseConnection();
+    if (mayReuse && body !== null && !sharesAfterBody)
+      instance.connections.bind(connection, request.socket);
     this.#requestProgress = 'head';
     if (body !== null) connection.socket.cork();
     connection.startRequest(text, method === 'HEAD', mayReuse);
     if (body === null) return this.#onSent();
     body.sendTo(connection.socket);
     connection.socket.uncork();
+  }
+
+  #mayReuseConnection(): boolean {
+    const { origin, request, reusesConnections, sharesAfterBody, upgrade } = this.#deps;
+    const { headers, method = '' } = request;
+    // Faulty servers send a body in response to HEAD, which would arrive as the next response.
+    if (!reusesConnections || upgrade !== null || method === 'HEAD') return false;
+    if (this.#body === null) return true;
+    if (bodyIgnoringMethods.has(method)) return false;
+    // One connection of a proxy carries the requests of many clients, which may even share an address.
+    return sharesAfterBody || !(origin.isTrusted || isForwarded(headers));
   }
 
   #onSent(): void {

@@ -34,6 +34,20 @@ function normalizeHeaderName(name: string): string {
  */
 const forwardingHeader = /^(?:x-forwarded-.*|forwarded|x-real-ip)$/;
 
+/** Headers in which proxies list client addresses, besides `Forwarded`. */
+export const addressHeaders = [
+  'x-forwarded-for',
+  'x-real-ip',
+  'x-client-ip',
+  'true-client-ip',
+  'cf-connecting-ip',
+];
+const proxyHeader = /^(?:x-forwarded-.*|forwarded|via|cdn-loop)$/;
+
+/** Returns true if the headers show that a proxy has forwarded the request. */
+export const isForwarded = (headers: IncomingHttpHeaders): boolean =>
+  Object.keys(headers).some((name) => proxyHeader.test(name) || addressHeaders.includes(name));
+
 export type RequestOrigin = {
   readonly address: string;
   readonly isSecure: boolean;

@@ -1,6 +1,7 @@
 // Decides which clients may reach a service without a route, as NAME.localhost or NAME.service.DOMAIN.
 import type { IncomingHttpHeaders } from 'node:http';
 import { ClusterError } from '../../../base/index.ts';
+import { addressHeaders, isForwarded } from './headers.ts';
 import { createNetworkTest } from './trust.ts';
 
 export type ImplicitRoutePolicy = (address: string, headers: IncomingHttpHeaders) => boolean;
@@ -22,16 +23,6 @@ const namedNetworks = new Map([
   ],
 ]);
 
-/** Headers in which proxies list client addresses, besides `Forwarded`. */
-const addressHeaders = [
-  'x-forwarded-for',
-  'x-real-ip',
-  'x-client-ip',
-  'true-client-ip',
-  'cf-connecting-ip',
-];
-const proxyHeader = /^(?:x-forwarded-.*|forwarded|via|cdn-loop)$/;
-
 /**
  * Creates the policy for the values of `--implicit`. A forwarded request is allowed only if its
  * forwarding headers name the client and every address in them is allowed. The headers can only
@@ -48,18 +39,15 @@ export function createImplicitRoutePolicy(values: readonly string[] = []): Impli
     );
   }
   const isAllowed = createNetworkTest(
-    (values.length > 0 ? values : ['private']).flatMap(
+    (values.length > 0 ? values : ['loopback']).flatMap(
       (value) => namedNetworks.get(value) ?? value,
     ),
     (text) =>
-      `Invalid --implicit "${text}": expected private, loopback, none, all, an IP address or a network such as 10.1.0.0/16`,
+      `Invalid --implicit "${text}": expected loopback, private, none, all, an IP address or a network such as 10.1.0.0/16`,
   );
   return (address, headers) => {
     if (!isAllowed(address)) return false;
-    const isForwarded = Object.keys(headers).some(
-      (name) => proxyHeader.test(name) || addressHeaders.includes(name),
-    );
-    if (!isForwarded) return true;
+    if (!isForwarded(headers)) return true;
     const clients = forwardedFor(headers);
     return clients.length > 0 && clients.every(isAllowed);
   };

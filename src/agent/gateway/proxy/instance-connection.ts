@@ -41,6 +41,8 @@ export class InstanceConnection {
   readonly socket: Socket;
   /** When the last response ended, by `performance.now`, or `null` if this is the first request. */
   idleSinceMs: number | null = null;
+  /** The only client connection that it may serve, or `null` if it may serve any. */
+  boundClient: Socket | null = null;
   readonly #owner: ConnectionOwner;
   #user: ConnectionUser | null = null;
   /** Exists from the start of a request to the end of its response. */
@@ -157,8 +159,9 @@ export class InstanceConnection {
     this.#response = null;
     if (this.#isRequestEnded && this.socket.writableLength === 0) {
       this.#user = null;
-      if (isPersistent) this.#owner.release(this, this.#mayReuse && isInputEmpty);
-      else this.destroy();
+      // The side that closes first keeps the port in TIME_WAIT, so the pool must count that close.
+      if (this.socket.readableEnded) this.destroy();
+      else this.#owner.release(this, isPersistent && this.#mayReuse && isInputEmpty);
     } else if (this.#isRequestEnded) this.#closeAfterWriting();
     user?.onEnd(trailers);
   }

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { limits } from '../../../base/index.ts';
 import { type ConnectionOwner, InstanceConnection } from './instance-connection.ts';
 import type { ProxyTimeouts } from './times.ts';
@@ -12,8 +13,9 @@ const timeWaitMs = 60_000;
 export type ConnectionNeed = 'any' | 'recent' | 'new' | 'upgrade';
 
 /**
- * The connection pool of one instance. It never holds more connections than the instance recently had concurrent
- * requests, because many servers accept only a few (waitress: 100) and count the idle ones.
+ * The connection pool of one instance. It holds as many connections as the instance recently had concurrent
+ * requests, because many servers accept only a few (waitress: 100) and count the idle ones. Only clients that keep
+ * sending bodies can add to that number.
  */
 export class InstancePool {
   readonly #host: string;
@@ -22,6 +24,8 @@ export class InstancePool {
   readonly #connections = new Set<InstanceConnection>();
   /** The most recently used connection is last. */
   readonly #idleConnections: InstanceConnection[] = [];
+  /** How many bodies each client connection has sent over bound connections. */
+  readonly #bodyCounts = new WeakMap<Socket, number>();
   #idleTimer: NodeJS.Timeout | null = null;
   #isClosed = false;
   /** Until then no connection counts as recent, because the instance closed a recent one. */
@@ -58,15 +62,13 @@ export class InstancePool {
     return false;
   }
 
-  /** Returns an idle connection, or a new one that replaces the oldest idle one. */
-  acquire(need: ConnectionNeed): InstanceConnection {
-    const latest = this.#idleConnections.at(-1);
-    if (latest !== undefined && this.#satisfies(latest, need)) {
-      this.#idleConnections.pop();
-      return latest;
-    }
-    const oldest = this.#idleConnections.shift();
-    if (oldest !== undefined) this.#discard(oldest);
+  /** Returns an idle connection that may serve `client`, or a new one that replaces an idle one. */
+  acquire(need: ConnectionNeed, client: Socket): InstanceConnection {
+    const idle =
+      (this.#bodyCounts.has(client) ? this.#takeIdle(client, need) : null) ??
+      this.#takeIdle(null, need);
+    if (idle !== null) return idle;
+    this.#discardOldestIdle(client);
     const created = new InstanceConnection(
       this.#host,
       this.#port,
@@ -75,6 +77,15 @@ export class InstancePool {
     );
     this.#connections.add(created);
     return created;
+  }
+
+  /**
+   * Reserves a connection that carries a body for `client`, for good. An instance that leaves the body
+   * unread takes it for the start of the next request, and may quote it in the response.
+   */
+  bind(connection: InstanceConnection, client: Socket): void {
+    connection.boundClient = client;
+    this.#bodyCounts.set(client, (this.#bodyCounts.get(client) ?? 0) + 1);
   }
 
   /** Closes the idle connections, and fails those still connecting, which have sent nothing. */
@@ -90,6 +101,34 @@ export class InstancePool {
   destroyAll(): void {
     for (const { socket } of this.#connections)
       socket.destroy(new Error('the host is unreachable'));
+  }
+
+  /** Removes and returns the latest idle connection with this binding, if it satisfies `need`. */
+  #takeIdle(boundClient: Socket | null, need: ConnectionNeed): InstanceConnection | null {
+    const idle = this.#idleConnections;
+    const index = idle.findLastIndex((each) => each.boundClient === boundClient);
+    const latest = index === -1 ? undefined : idle[index];
+    if (latest === undefined || !this.#satisfies(latest, need)) return null;
+    if (index === idle.length - 1) idle.pop();
+    else idle.splice(index, 1);
+    return latest;
+  }
+
+  /** Spares the connections of other clients that keep sending bodies, which would otherwise displace each other. */
+  #discardOldestIdle(client: Socket): void {
+    const maySpare = this.#idleConnections.length <= limits.proxyBoundIdleMax;
+    const oldest = this.#idleConnections.find(
+      (each) => !maySpare || each.boundClient === client || !this.#expectsBody(each),
+    );
+    if (oldest === undefined) return;
+    this.#removeIdle(oldest);
+    this.#discard(oldest);
+  }
+
+  #expectsBody(connection: InstanceConnection): boolean {
+    const client = connection.boundClient;
+    if (client === null || client.destroyed) return false;
+    return (this.#bodyCounts.get(client) ?? 0) > 1 && this.#satisfies(connection, 'recent');
   }
 
   #satisfies(connection: InstanceConnection, need: ConnectionNeed): boolean {

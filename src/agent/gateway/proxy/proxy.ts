@@ -2,6 +2,7 @@ import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
+import { maskSecretsInUrl } from '../../../core/secrets/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import type { CertificateSet } from '../certificates.ts';
@@ -44,7 +45,7 @@ export type ProxyDeps = {
   readonly isTrustedProxy?: (address: string) => boolean;
   /**
    * Which requests may reach a service by name (NAME.localhost or NAME.service.DOMAIN) without a
-   * route. Default: those from private addresses.
+   * route. Default: those from loopback addresses.
    */
   readonly allowsImplicitRoute?: ImplicitRoutePolicy;
   readonly accessLog?: Pick<AccessLog, 'add' | 'droppedLineCount'> | null;
@@ -280,6 +281,7 @@ export class HttpProxy {
       response,
       reusesConnections: route.close !== true,
       service,
+      sharesAfterBody: route.share === true,
       stickySession: route.sticky
         ? this.#cookies.createSession(service, request.headers.cookie, isHttps)
         : null,
@@ -407,14 +409,14 @@ function toAccessEntry(
     scheme: origin.isSecure ? 'https' : 'http',
     method: request.method ?? null,
     host: headers.host ?? null,
-    target: request.url ?? null,
+    target: request.url === undefined ? null : maskSecretsInUrl(request.url),
     status,
     complete: response.writableEnded || status === 101,
     bytes: exchange?.responseBytes ?? 0,
     ms: Math.round((nowMs - startedAtMs) * 10) / 10,
     service: service?.name ?? null,
     instance: exchange?.lastInstanceAddress ?? null,
-    referer: headers.referer ?? null,
+    referer: headers.referer === undefined ? null : maskSecretsInUrl(headers.referer),
     userAgent: headers['user-agent'] ?? null,
   };
 }

@@ -7,6 +7,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,6 +42,24 @@ it('writes one line of ASCII per request, and follows a rotation', async () => {
   accessLog.reopen();
   await sendRequest(port, 'nowhere');
   await eventually(() => expect(JSON.parse(readFileSync(path, 'utf8')).status).toBe(404));
+});
+
+it('masks secrets in the target and the referer, in a file that only its owner can read', async () => {
+  const path = logPath();
+  const accessLog = new AccessLog(path, lineLogger([]));
+  onTestFinished(() => accessLog.close());
+  const { directory, port } = await startProxy({ accessLog });
+  directory.serve('web', [(await instance(({ url }, response) => response.end(url))).port]);
+  const target = '/login?user=ann&password=hunter2';
+  const headers = { referer: 'https://shop.example/reset?token=hunter2&step=2' };
+  expect((await sendRequest(port, 'web.localhost', { path: target, headers })).body).toBe(target);
+  await eventually(() =>
+    expect(JSON.parse(readFileSync(path, 'utf8'))).toMatchObject({
+      target: '/login?user=ann&password=(hidden)',
+      referer: 'https://shop.example/reset?token=(hidden)&step=2',
+    }),
+  );
+  expect(statSync(path).mode & 0o777).toBe(0o600);
 });
 
 it('drops and counts lines while the output is full, and still closes', async () => {

@@ -23,9 +23,9 @@ it.each([1, 4])(
     const { directory, port } = await startProxy({ timeouts: { recentMs: 600_000 } });
     const { port: own, counts } = await backend((_, response) => response.end());
     directory.serve('web', [own]);
-    const agent = new Agent({ keepAlive: true });
-    onTestFinished(() => agent.destroy());
     const run = async () => {
+      const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+      onTestFinished(() => agent.destroy());
       for (let i = 0; i < 10; i++) {
         await sendRequest(port, 'web.localhost', { agent, method: 'POST', body: 'x' });
         await sendRequest(port, 'web.localhost', { agent });
@@ -33,7 +33,8 @@ it.each([1, 4])(
     };
     await Promise.all(Array.from({ length: clients }, run));
     await eventually(() => expect(counts.open).toBeLessThanOrEqual(clients));
-    expect(counts.total).toBeLessThanOrEqual(clients);
+    // Other clients can displace a client's connection until its second POST, which is its third request.
+    expect(counts.total).toBeLessThanOrEqual(clients === 1 ? 1 : 3 * clients);
     expect(counts.resets).toBe(0);
   },
 );

@@ -6,19 +6,27 @@ import { instance, sendRaw, sendRequest, startProxy } from './support/proxied.ts
 const allows = (values, address, headers = {}) =>
   createImplicitRoutePolicy(values)(address, headers);
 
-describe('by default', () => {
+it('allows only loopback clients by default, because a TCP load balancer has a private address', () => {
+  for (const address of ['127.0.0.1', '::1']) expect(allows([], address)).toBe(true);
+  for (const address of ['10.0.0.7', '192.168.1.1', 'fd00::7']) {
+    expect(allows([], address)).toBe(false);
+    expect(allows([], '127.0.0.1', { 'x-forwarded-for': address })).toBe(false);
+  }
+});
+
+describe('with --implicit private', () => {
   it.each(
     '127.0.0.1 10.9.9.9 172.31.0.1 192.168.1.1 169.254.0.7 ::1 fd00::7 fe80::1%eth0 ::ffff:10.0.0.1 ::ffff:a00:1'.split(
       ' ',
     ),
-  )('allows %s', (address) => expect(allows([], address)).toBe(true));
+  )('allows %s', (address) => expect(allows(['private'], address)).toBe(true));
 
   it.each([
     ...'203.0.113.7 172.32.0.1 100.64.0.1 2001:db8::1 ::ffff:203.0.113.7 ::ffff:cb00:7107 ::10.0.0.1'.split(
       ' ',
     ),
     '',
-  ])('denies "%s"', (address) => expect(allows([], address)).toBe(false));
+  ])('denies "%s"', (address) => expect(allows(['private'], address)).toBe(false));
 
   it.each([
     { 'x-forwarded-for': '10.0.0.7' },
@@ -26,8 +34,8 @@ describe('by default', () => {
     { forwarded: 'For="[fd00::7]:4711";proto=http, for=10.0.0.7' },
     { 'x-real-ip': '::ffff:10.0.0.7' },
   ])('allows %j only from a private proxy', (headers) => {
-    expect(allows([], '127.0.0.1', headers)).toBe(true);
-    expect(allows([], '203.0.113.7', headers)).toBe(false);
+    expect(allows(['private'], '127.0.0.1', headers)).toBe(true);
+    expect(allows(['private'], '203.0.113.7', headers)).toBe(false);
   });
 
   it.each([
@@ -43,7 +51,7 @@ describe('by default', () => {
     { via: '1.1 proxy' },
     { 'cdn-loop': 'doozer-gateway' },
   ])('denies %j from a private proxy', (headers) => {
-    expect(allows([], '127.0.0.1', headers)).toBe(false);
+    expect(allows(['private'], '127.0.0.1', headers)).toBe(false);
   });
 });
 
@@ -77,7 +85,8 @@ it('does not route NAME.localhost or NAME.service.DOMAIN for an outside client, 
   }
   const from = (address) => ({ headers: { 'x-forwarded-for': address } });
   for (const host of ['payroll.localhost', 'Payroll.Service.Doozer.:80']) {
-    expect(await sendRequest(port, host, from('10.0.0.7'))).toMatchObject({ body: 'payroll' });
+    expect(await sendRequest(port, host, from('127.0.0.7'))).toMatchObject({ body: 'payroll' });
+    expect(await sendRequest(port, host, from('10.0.0.7'))).toMatchObject({ status: 404 });
     expect(await sendRequest(port, host, from('203.0.113.7'))).toMatchObject({ status: 404 });
   }
   for (const head of [
