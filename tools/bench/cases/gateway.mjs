@@ -30,6 +30,12 @@ export const gatewayCases = [
     proxies,
   ),
   alternatingCase(
+    'gateway-post-new',
+    'the same with each POST on a new connection',
+    proxyStarter(256, { op: 'put', post: 1, reconnect: 1 }),
+    proxies,
+  ),
+  alternatingCase(
     'gateway-large',
     'the same with responses of 1 MiB',
     proxyStarter(1024 * 1024, {}),

@@ -1,6 +1,7 @@
 // A closed-loop HTTP load generator (docs/guides/http.md) with peerload's arguments and output.
 // Each client has its own connection with one outstanding request. It uses raw sockets to keep its
-// own CPU usage low. With `post=1`, writes use POST instead of PUT.
+// own CPU usage low. With `post=1`, writes use POST instead of PUT. With `reconnect=1`, each
+// request has a new connection.
 import { connect } from 'node:net';
 import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
@@ -8,26 +9,43 @@ const spec = parseLoadArgs(process.argv.slice(2));
 const writeMethod = spec.post === 1 ? 'POST' : 'PUT';
 const value = 'v'.repeat(spec.size);
 
-await closedLoop(spec, (address) => {
+await closedLoop(spec, async (address) => {
+  if (spec.reconnect === 1) return { run: (loop) => runOnNewConnections(address, loop) };
+  const socket = await dial(address);
+  return { run: (loop) => runOn(socket, address, loop.next, loop) };
+});
+
+function dial(address) {
   const at = address.lastIndexOf(':');
   const socket = connect({ host: address.slice(0, at), port: Number(address.slice(at + 1)) });
   socket.setNoDelay(true);
   socket.setEncoding('latin1');
   return new Promise((resolve, reject) => {
     socket.once('error', reject);
-    socket.once('connect', () => resolve({ run: (loop) => runOn(socket, address, loop) }));
+    socket.once('connect', () => resolve(socket));
   });
-});
+}
+
+async function runOnNewConnections(address, loop) {
+  for (let request = loop.next(); request !== null; request = loop.next()) {
+    const requests = [request];
+    await dial(address).then(
+      (socket) => runOn(socket, address, () => requests.pop() ?? null, loop),
+      loop.failed,
+    );
+  }
+}
 
 /** Resolves when no requests remain or the connection closes. */
-function runOn(socket, address, loop) {
+function runOn(socket, address, nextRequest, loop) {
   let sentMs = 0;
   let answer = '';
   /** The body bytes still to come, or `null` until the headers are complete. */
   let missing = null;
   const send = () => {
-    const next = loop.next();
-    if (next === null) return void socket.end();
+    const next = nextRequest();
+    // A reset frees the local port at once, so that the generator itself cannot run out of ports.
+    if (next === null) return void (spec.reconnect === 1 ? socket.resetAndDestroy() : socket.end());
     const { key, put } = next;
     const head = `${put ? writeMethod : 'GET'} /v1/tree${key} HTTP/1.1\r\nHost: ${address}\r\n`;
     sentMs = now();
