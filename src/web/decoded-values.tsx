@@ -87,12 +87,31 @@ type DecodedValuesProps = {
   readonly show: (view: ValueView) => ComponentChildren;
 };
 
+const mountedValues = new Set<DecodedValues>();
+
+/** Hides the secrets of every value and diff that the user has revealed. */
+export function hideRevealedValues(): void {
+  for (const values of mountedValues) values.hide();
+}
+
 export class DecodedValues extends Component<DecodedValuesProps> {
   #versions: Versions = [];
   #isRevealed = this.props.startsRevealed ?? false;
   /** `null` until the first objects are decoded. */
   #decoded: Decoded | null = null;
   #decodeCount = 0;
+
+  override componentDidMount(): void {
+    mountedValues.add(this);
+  }
+
+  override componentWillUnmount(): void {
+    mountedValues.delete(this);
+  }
+
+  hide(): void {
+    if (this.#isRevealed) this.#toggle();
+  }
 
   /** The previous object stays on the page meanwhile, so that a live update keeps the scroll position. */
   async #decode(): Promise<void> {

@@ -6,6 +6,7 @@ import { render } from 'preact';
 import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
 import { BannerLine } from './banner.tsx';
 import type { BodyFormat } from './body.tsx';
+import { hideOverlaysIfSignedOut } from './editing/confirm.tsx';
 import { dropUnchangedDrafts } from './editing/drafts.ts';
 import { confirmSignOut, UnsavedFiles } from './editing/unsaved.tsx';
 import { DetailsPane } from './file.tsx';
@@ -228,6 +229,7 @@ function drawNow(): void {
   const isFading = model.sweep(nowMs);
   if (page.resumed !== null && nowMs - page.resumed.atMs > resumedMs) page.resumed = null;
   render(<App nowMs={nowMs} />, app);
+  hideOverlaysIfSignedOut();
   const { title } = document;
   const wanted = formatTitle();
   if (title !== wanted) document.title = wanted;

@@ -3,16 +3,20 @@ import { compileGlob, type Path } from '../core/paths/index.ts';
 import { isWeightPath } from '../core/services/index.ts';
 import type { SessionFacts } from '../server/api/web/page-types/index.ts';
 import { getSecret, send, setSecret } from './api.ts';
+import { discardDrafts, restoreDrafts } from './editing/drafts.ts';
 import { isControlPath } from './paths.ts';
 
 /** `cluster` identifies the cluster and its epoch, and is empty until the node has reported them. */
 export const session: {
   facts: SessionFacts;
+  /** The account whose data the page holds, or `null` before the first ticket. */
+  account: string | null;
   needsSecret: boolean;
   cluster: string;
   hasEtcd: boolean;
 } = {
   facts: { isEditable: false, name: '', write: [] },
+  account: null,
   needsSecret: false,
   cluster: '',
   hasEtcd: false,
@@ -63,7 +67,13 @@ export async function fetchTicket(signal: AbortSignal): Promise<string> {
   }
   if (!response.ok) throw new Error(`status ${response.status}`);
   const { ticket, session: facts } = await response.json();
-  Object.assign(session, { facts, needsSecret: false });
+  if (session.account === null) restoreDrafts(facts.name);
+  else if (session.account !== facts.name) {
+    discardPage();
+    // A rejection would make the stream retry, and so start a slow reload again.
+    return new Promise(() => {});
+  }
+  Object.assign(session, { facts, account: facts.name, needsSecret: false });
   return ticket;
 }
 
@@ -78,8 +88,13 @@ export async function signIn(secret: string): Promise<string | null> {
   return null;
 }
 
-/** Discards the secret, and reloads the page to discard the data that was read with it. */
 export function signOut(): void {
   setSecret(null);
+  discardPage();
+}
+
+/** Reloads the page without its drafts, to discard all data that the account has read. */
+function discardPage(): void {
+  discardDrafts();
   location.reload();
 }

@@ -198,6 +198,12 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.click('#selected > .secret button');
     await waitFor('.body:has-text("swordfish-2")');
     expect(await (await fetch(`${site.at}/$previews?path=${url}`)).text()).toContain('swordfish-2');
+
+    await page.click('text=Show secrets');
+    await waitFor(`${excerpt(url)}:has-text("fish-2@db")`);
+    await page.click('text=Hide secrets');
+    await waitFor(`${excerpt(url)}:text-is("${masked}")`);
+    expect(await page.content()).not.toContain('swordfish');
   });
 
   test('shows what uses the quota, largest first', async () => {

@@ -330,6 +330,7 @@ describe.runIf(hasBrowser)('the console', () => {
     const base = { revision, lease: 0, by: null, bytes: btoa('old cluster') };
     const drafts = JSON.stringify([{ path: '/replaced', text: 'mine', base }]);
     await page.evaluate((text) => sessionStorage.setItem('doozer-drafts', text), drafts);
+    await page.evaluate(() => sessionStorage.setItem('doozer-drafts-owner', 'operator'));
     await page.goto(`${site.at}/replaced/`);
     await page.fill('#secret', secrets.rw);
     await page.keyboard.press('Enter');
@@ -645,8 +646,70 @@ describe.runIf(hasBrowser)('the console', () => {
     await page.waitForSelector(theirs, { state: 'detached' });
     await site.client.delete('/ctl/access/app', -1);
     await page.waitForSelector('#secret:focus');
-    await page.keyboard.type(`${secrets.rw}\n`);
+    await Promise.all([page.waitForEvent('load'), page.keyboard.type(`${secrets.rw}\n`)]);
     await visit(page, '/ctl/name');
     expect(await actions(page)).toEqual(['Download']);
+  });
+
+  describe('after an account has lost its secret', () => {
+    const salaries = 'ann earns 100';
+    const setAnnsSecret = (secret: string) =>
+      set('/ctl/access/ann', accessFile({ read: ['/pay/**'], write: ['/pay/**'] }, secret));
+
+    async function openAsAnn(): Promise<Page> {
+      await setAnnsSecret('ann.one');
+      await set('/ctl/access/bob', accessFile({ read: ['/team/**'] }, 'bob.one'));
+      await set('/pay/salaries', salaries);
+      const page = await site.open('/pay/salaries/', 'ann.one');
+      page.on('dialog', (dialog) => void dialog.accept());
+      return page;
+    }
+
+    async function signIn(page: Page, secret: string): Promise<void> {
+      await page.fill('#secret', secret);
+      await page.keyboard.press('Enter');
+      await page.waitForSelector(`.account b:text-is("${secret.split('.')[0]}")`);
+    }
+
+    test.each([
+      ['an unchanged editor', '', false],
+      ['unsaved text', '0', false],
+      ['unsaved text, after a reload', '0', true],
+    ])('does not show the next account %s', async (_, typed, isReloaded) => {
+      const page = await openAsAnn();
+      await append(page, typed);
+      await site.client.delete('/ctl/access/ann', -1);
+      await page.waitForSelector('#secret');
+      if (isReloaded) await page.reload();
+      await signIn(page, 'bob.one');
+      expect(await page.locator('.editor, .unsaved').count()).toBe(0);
+      expect(await page.content()).not.toContain(salaries);
+      expect(await page.evaluate(() => sessionStorage.getItem('doozer-drafts'))).toBe(null);
+    });
+
+    test('closes its dialogs', async () => {
+      const page = await openAsAnn();
+      await press(page, 'Delete');
+      await page.waitForSelector(`dialog:has-text("${salaries}")`);
+      await site.client.delete('/ctl/access/ann', -1);
+      await page.waitForSelector('dialog', { state: 'detached' });
+      expect(await page.content()).not.toContain(salaries);
+      await signIn(page, 'bob.one');
+      expect(await page.content()).not.toContain(salaries);
+    });
+
+    test.each([false, true])(
+      'returns unsaved text to the same account (reload: %s)',
+      async (isReloaded) => {
+        const page = await openAsAnn();
+        await append(page, '0');
+        await setAnnsSecret('ann.two');
+        await page.waitForSelector('#secret');
+        // The second reload leaves a page that has never known its account.
+        if (isReloaded) for (const _ of [1, 2]) await page.reload();
+        await signIn(page, 'ann.two');
+        await expect.poll(() => readEditor(page)).toBe(`${salaries}0`);
+      },
+    );
   });
 });

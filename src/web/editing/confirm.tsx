@@ -46,6 +46,12 @@ export function notify(text: string, tone: 'good' | 'bad' = 'good'): void {
   );
 }
 
+/** Keeps an account's dialogs and notices off the sign-in form. Both are outside the page's root. */
+export function hideOverlaysIfSignedOut(): void {
+  notice.style.display = session.needsSecret ? 'none' : '';
+  if (session.needsSecret) for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+}
+
 /** Ignores the rest of the double click or held key that opened the dialog, which would confirm it unread. */
 function ignoreRepeat(event: MouseEvent | KeyboardEvent): void {
   const isRepeat = 'key' in event ? event.repeat && event.key === 'Enter' : event.detail > 1;
@@ -144,6 +150,8 @@ class Dialog extends Component<DialogProps, DialogState> {
  * then returns to the control that opened it.
  */
 export function confirmAction(confirmation: Confirmation): Promise<boolean> {
+  // The account may have lost its access while the caller was reading the dialog's contents.
+  if (session.needsSecret) return Promise.resolve(false);
   const root = document.body.appendChild(document.createElement('div'));
   return new Promise((resolve) => {
     const onClose = (isDone: boolean) => {

@@ -1,10 +1,14 @@
 // Unsaved text, by path. It outlives the editor, so that browsing or reloading cannot lose it.
+// It includes the file's contents, so it belongs to the account that read them.
 
 import { loadFromTab, storeInTab, toBinaryString } from '../api.ts';
 import { fromBase64, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
 
 const storageKey = 'doozer-drafts';
+const ownerKey = 'doozer-drafts-owner';
+/** Until the page knows its account, the stored drafts are neither shown nor replaced. */
+let owner: string | null = null;
 
 export class Draft {
   readonly path: string;
@@ -43,19 +47,32 @@ export function dropUnchangedDrafts(selectedPath: string): void {
     if (!isChanged && !isInDoubt && path !== selectedPath) drafts.delete(path);
 }
 
-for (const { path, base, text } of JSON.parse(loadFromTab(storageKey) ?? '[]')) {
-  const draft = new Draft(path, { ...base, bytes: fromBase64(base.bytes) });
-  draft.text = text;
-  drafts.set(path, draft);
+/** Loads the stored drafts if they belong to `account`, and otherwise deletes them. */
+export function restoreDrafts(account: string): void {
+  if (loadFromTab(ownerKey) !== account) discardDrafts();
+  owner = account;
+  for (const { path, base, text } of JSON.parse(loadFromTab(storageKey) ?? '[]')) {
+    const draft = new Draft(path, { ...base, bytes: fromBase64(base.bytes) });
+    draft.text = text;
+    drafts.set(path, draft);
+  }
+}
+
+export function discardDrafts(): void {
+  drafts.clear();
+  storeInTab(storageKey, null);
+  storeInTab(ownerKey, null);
 }
 
 function storeDrafts(): void {
+  if (owner === null) return;
   const stored = changedDrafts().map(({ path, base, replaced, text }) => {
     const { bytes, ...rest } = replaced ?? base;
     return { path, text, base: { ...rest, bytes: bytes && btoa(toBinaryString(bytes)) } };
   });
   // If the new value does not fit, an outdated one must not come back.
   storeInTab(storageKey, null);
+  storeInTab(ownerKey, stored.length > 0 ? owner : null);
   if (stored.length > 0) storeInTab(storageKey, JSON.stringify(stored));
 }
 

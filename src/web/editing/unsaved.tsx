@@ -1,6 +1,6 @@
 import { signOut } from '../session.ts';
 import { confirmAction } from './confirm.tsx';
-import { changedDrafts, drafts } from './drafts.ts';
+import { changedDrafts } from './drafts.ts';
 
 type UnsavedFilesProps = {
   readonly openPath: string | null;
@@ -37,7 +37,5 @@ export async function confirmSignOut(): Promise<void> {
       isDestructive: true,
       run: async () => null,
     }));
-  if (!isConfirmed) return;
-  drafts.clear();
-  signOut();
+  if (isConfirmed) signOut();
 }

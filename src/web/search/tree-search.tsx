@@ -1,5 +1,6 @@
 import type { TargetedEvent } from 'preact';
 import { limits } from '../../base/index.ts';
+import { hideRevealedValues } from '../decoded-values.tsx';
 import { formatCount, formatNumber } from '../format.ts';
 import type { ListId } from '../list-id.ts';
 import type { Model } from '../model.ts';
@@ -69,6 +70,7 @@ export class TreeSearch {
 
   #toggleMask = () => {
     this.#isMasked = !this.#isMasked;
+    if (this.#isMasked) hideRevealedValues();
     this.#deps.previews.setMasked(this.#isMasked);
     this.repeat();
     this.#deps.onTermsChanged();
