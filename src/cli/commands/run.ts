@@ -11,6 +11,7 @@ import {
   limits,
   truncateForMessage,
 } from '../../base/index.ts';
+import { maskSecretsInUrl } from '../../core/secrets/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
 import { formatTable } from '../operators/table.ts';
 import { formatTitledRows } from '../operators/wrap-text.ts';
@@ -38,7 +39,13 @@ import { restartAll } from '../run/restarts.ts';
 import { formatRunState, formatRunStatus } from '../run/screen.ts';
 import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
 import { parseDrainTime, parseStopTimes, sendRunRequest } from '../run/stop.ts';
-import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
+import {
+  formatUnit,
+  formatUnitSecrets,
+  omittedVariables,
+  removeUnitFlag,
+  secretsFile,
+} from '../run/unit.ts';
 import { runUsageError } from '../run/usage-error.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
 
@@ -66,7 +73,7 @@ restart. Only exit status 78, which means a configuration error, stops the resta
   doozer run --restart web     restarts the program gracefully; with a cluster, on all machines, one at a time
   doozer run --stop web        stops the program and its supervisor
   doozer run --forget web      removes a stopped run from the list, with its output
-  doozer run --unit ...        prints a systemd unit instead of starting the program
+  doozer run --unit ...        prints a systemd unit instead of starting the program; --unit-secrets prints its secrets
 
 Ctrl-C and SIGTERM also stop the run. The main process gets --stop-signal (TERM) first, and the other processes get SIGTERM
 once it has exited. All get SIGKILL after --grace, or at a second Ctrl-C. SIGUSR1, SIGUSR2, SIGWINCH and SIGHUP are forwarded
@@ -221,7 +228,8 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
   } = await import('../../agent/supervisor/index.ts');
   if (!isSuccessor()) {
     checkProgram(file, programEnv['PATH'] ?? terminal.env['PATH'], cwd);
-    if (flags.unit) return printUnit(context, runDirectory, cwd, times.stopMs);
+    if (flags.unit || flags['unit-secrets'])
+      return printUnit(context, runDirectory, cwd, times.stopMs);
     if (flags.one) await checkCluster(context);
   }
   const restartCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
@@ -243,7 +251,7 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
     {
       runDirectory,
       program,
-      launchedBy: { line: maskArguments(process.argv.slice(2)), unit: unitName() },
+      launchedBy: { line: maskCommandLine(process.argv.slice(2)), unit: unitName() },
       cwd,
       drainMs,
       stopGraceMs,
@@ -281,6 +289,12 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
   throw new CliError(`Error: ${what}: ${usageHint}`);
 }
 
+/** The path of an HTTP check may have a token in its query. */
+const maskCommandLine = (words: readonly string[]): string[] =>
+  maskArguments(words).map((word) =>
+    /^(?:--?[\w-]+=)?https?:/.test(word) ? maskSecretsInUrl(word) : word,
+  );
+
 async function printUnit(
   context: RunContext,
   folder: RunDirectory,
@@ -289,17 +303,26 @@ async function printUnit(
 ) {
   const { env } = context.terminal;
   const { name } = folder;
+  const commandLine = [process.execPath, ...removeUnitFlag(process.argv.slice(1))];
+  const secrets = formatUnitSecrets({ env, commandLine });
+  if (context.flags['unit-secrets']) {
+    if (context.flags.unit)
+      throw runUsageError(
+        '--unit and --unit-secrets print different files; run the command once with each',
+      );
+    await context.print(secrets, { name, secrets });
+    return status.done;
+  }
   const { readRunView } = await import('../../agent/supervisor/index.ts');
   const view = readRunView(folder);
   if (view !== null && view.keepers.length > 0 && !view.record?.unit) {
     const hint = `before you start the unit: doozer run --stop ${name}`;
     context.printNotice(`doozer: ${name} is running; stop it ${hint}`);
   }
-  const commandLine = [process.execPath, ...removeUnitFlag(process.argv.slice(1))];
   const text = formatUnit({ name, commandLine, cwd, env, stopTimeoutMs });
-  if (containsSecret({ env, commandLine })) {
+  if (secrets !== '') {
     context.printNotice(
-      'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move the variables to an EnvironmentFile= and headers to --check-header @FILE',
+      `doozer: the unit needs a file with its secrets; repeat this command with --unit-secrets in place of --unit, and pipe it to: sudo install -D -m 600 /dev/stdin ${secretsFile(name)}`,
     );
   }
   const stores = [...context.flags.keep, ...context.flags.from];

@@ -105,6 +105,11 @@ export const runFlags = [
     description: 'print a systemd unit that runs this command at boot',
   },
   {
+    name: 'unit-secrets',
+    valuePlaceholder: null,
+    description: 'print the secrets that --unit omits, for the file /etc/doozer/run/NAME.env',
+  },
+  {
     name: 'stop-signal',
     valuePlaceholder: 'name',
     description:

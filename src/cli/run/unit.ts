@@ -1,4 +1,5 @@
 import { userInfo } from 'node:os';
+import { findSecrets } from '../../core/secrets/index.ts';
 import { maskArguments } from '../process/process-name.ts';
 
 export type SystemdUnitPlan = {
@@ -12,7 +13,7 @@ export type SystemdUnitPlan = {
   readonly user?: string;
 };
 
-/** Variables that are copied into the unit, because systemd would not set them. */
+/** Variables that the unit gets from the shell, because systemd would not set them. */
 const copiedVariables = [
   ...['PATH', 'XDG_STATE_HOME', 'DOOZER_URI', 'DOOZER_BOOT_URI'],
   ...['DOOZER_TLSCA', 'DOOZER_TLSCERT', 'DOOZER_TLSKEY'],
@@ -20,20 +21,63 @@ const copiedVariables = [
 /** The time that doozer itself needs in addition to --stop-time. */
 const spareSeconds = 10;
 
-/** Removes `--unit` from the command line, leaving the program's own arguments unchanged. */
+/** Removes `--unit` and `--unit-secrets` from the command line, leaving the program's own arguments unchanged. */
 export function removeUnitFlag(words: readonly string[]): string[] {
   const end = words.indexOf('--');
   const isProgramArgument = (i: number): boolean => end >= 0 && i > end;
-  return words.filter((each, i) => isProgramArgument(i) || !/^--?unit(?:=.*)?$/.test(each));
+  return words.filter(
+    (each, i) => isProgramArgument(i) || !/^--?unit(?:-secrets)?(?:=.*)?$/.test(each),
+  );
 }
 
-/** Returns true if the unit would contain a secret. */
-export const containsSecret = ({
-  env,
-  commandLine,
-}: Pick<SystemdUnitPlan, 'env' | 'commandLine'>): boolean =>
-  maskArguments(commandLine).some((word, i) => word !== commandLine[i]) ||
-  copiedVariables.map((name) => env[name] ?? '').some((text) => /[?&;]sk=[^&;]/.test(text));
+/**
+ * The directory must belong to root, because systemd reads the file as root. The run's user could
+ * otherwise replace it with a link to the secrets of another service.
+ */
+export const secretsFile = (name: string): string => `/etc/doozer/run/${name}.env`;
+
+const hasSecret = (text: string): boolean =>
+  findSecrets('/', text).length > 0 || maskArguments([text])[0] !== text;
+
+/** Returns true for each word that contains a likely secret, or is the value of an option such as `--password`. */
+function markSecretWords(words: readonly string[]): boolean[] {
+  const masked = maskArguments(words);
+  return words.map((word, i) => {
+    const previous = words[i - 1] ?? '';
+    const isOptionValue = /^--?[\w.-]+$/.test(previous) && !word.startsWith('-');
+    return (
+      masked[i] !== word || hasSecret(word) || (isOptionValue && hasSecret(`${previous} ${word}`))
+    );
+  });
+}
+
+type Variable = readonly [name: string, value: string];
+
+/** Every user can read a unit, so each secret variable or argument moves to the file of secrets. */
+function separateSecrets({ commandLine, env }: Pick<SystemdUnitPlan, 'env' | 'commandLine'>) {
+  const [variables, secrets]: [Variable[], Variable[]] = [[], []];
+  for (const name of copiedVariables) {
+    const value = env[name] ?? '';
+    if (value !== '') (hasSecret(value) ? secrets : variables).push([name, value]);
+  }
+  const isSecret = markSecretWords(commandLine);
+  let argumentCount = 0;
+  const words = commandLine.map((word, i) => {
+    // systemd expands no variable in the path of the program.
+    if (i === 0 || !isSecret[i]) return quoteForSystemd(word).replaceAll('$', () => '$$');
+    const name = `DOOZER_UNIT_ARGUMENT_${++argumentCount}`;
+    secrets.push([name, word]);
+    // With braces, the value remains one argument.
+    return `\${${name}}`;
+  });
+  return { variables, secrets, words };
+}
+
+/** Returns the contents of the unit's `EnvironmentFile=`, which are empty if it needs none. */
+export const formatUnitSecrets = (plan: Pick<SystemdUnitPlan, 'env' | 'commandLine'>): string =>
+  separateSecrets(plan)
+    .secrets.map(([name, value]) => `${name}="${value.replace(/["\\`$]/g, '\\$&')}"\n`)
+    .join('');
 
 /**
  * Returns the store-related variables that are omitted from the unit, because most of them are
@@ -55,12 +99,16 @@ export function formatUnit({
   stopTimeoutMs,
   user = userInfo().username,
 }: SystemdUnitPlan): string {
-  const variables = copiedVariables.flatMap((key) => {
-    const value = env[key];
-    return value === undefined || value === ''
-      ? []
-      : [`Environment=${quoteForSystemd(`${key}=${value}`)}`];
-  });
+  const { secrets, variables, words } = separateSecrets({ commandLine, env });
+  const settings = variables.map(
+    ([key, value]) => `Environment=${quoteForSystemd(`${key}=${value}`)}`,
+  );
+  if (secrets.length > 0) {
+    settings.push(
+      '# Only root may read this file. The command that printed this unit prints it with --unit-secrets.',
+      `EnvironmentFile=${secretsFile(name)}`,
+    );
+  }
   return `[Unit]
 Description=${name}, kept alive by doozer run
 Documentation=man:doozer(1)
@@ -71,10 +119,10 @@ StartLimitIntervalSec=0
 [Service]
 User=${user}
 WorkingDirectory=${cwd.replaceAll('%', '%%')}
-${variables.join('\n')}
+${settings.join('\n')}
 Environment=DOOZER_RUN_UNIT=%n
 SyslogIdentifier=%N
-ExecStart=${commandLine.map((each) => quoteForSystemd(each).replaceAll('$', () => '$$')).join(' ')}
+ExecStart=${words.join(' ')}
 KillMode=mixed
 Restart=always
 RestartSec=1

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { containsSecret, formatUnit, removeUnitFlag } from '../../../src/cli/run/unit.ts';
+import { formatUnit, formatUnitSecrets, removeUnitFlag } from '../../../src/cli/run/unit.ts';
+import { startProgram } from '../program.ts';
 
 const plan = {
   name: 'web',
@@ -66,8 +67,54 @@ describe('the generated systemd unit', () => {
     ]);
   });
 
-  it('detects a secret in the unit', () => {
-    expect(containsSecret(plan)).toBe(false);
-    expect(containsSecret({ ...plan, env: { DOOZER_URI: 'doozer:?ca=a:1&sk=x' } })).toBe(true);
+  it('needs no file without a secret', () => {
+    const open = { ...plan, env: { DOOZER_URI: 'doozer:?ca=a:1' } };
+    expect(formatUnit(open)).toContain('\nEnvironment="DOOZER_URI=doozer:?ca=a:1"\n');
+    expect(formatUnit(open)).not.toContain('EnvironmentFile');
+    expect(formatUnitSecrets(open)).toBe('');
   });
+
+  it('moves a secret variable to a file', () => {
+    const secured = { ...plan, env: { ...plan.env, DOOZER_URI: 'doozer:?ca=a:1&sk=hunter2' } };
+    expect(formatUnit(secured)).not.toContain('hunter2');
+    expect(formatUnit(secured)).toContain('\nEnvironmentFile=/etc/doozer/run/web.env\n');
+    expect(formatUnitSecrets(secured)).toBe('DOOZER_URI="doozer:?ca=a:1&sk=hunter2"\n');
+  });
+
+  it.each([
+    ['--address', 'doozer:?ca=a:1&sk=hunter2'],
+    ['--env', 'DB_PASSWORD=hunter2'],
+    ['--check-header', 'X-Probe: hunter2'],
+    ['--check', 'http:/health?token=hunter2'],
+    ['--save', 'pg_dump postgres://app:hunter2@db'],
+    ['--password', 'hunter2'],
+    ['server.js', '--api-key=hunter2'],
+  ])('moves the argument of %s %s to that file', (first, secret) => {
+    const commandLine = ['/bin/doozer', first, secret, 'last'];
+    expect(lineWith(...commandLine)).toBe(`/bin/doozer ${first} \${DOOZER_UNIT_ARGUMENT_1} last`);
+    expect(formatUnitSecrets({ ...plan, commandLine })).toBe(
+      `DOOZER_UNIT_ARGUMENT_1="${secret}"\n`,
+    );
+  });
+
+  it('quotes the values of that file', () => {
+    expect(formatUnitSecrets({ ...plan, commandLine: ['doozer', '--password', 'a"\\$`%b'] })).toBe(
+      'DOOZER_UNIT_ARGUMENT_1="a\\"\\\\\\$\\`%b"\n',
+    );
+  });
+});
+
+it('doozer run prints the secret of DOOZER_URI only with --unit-secrets @slow', async () => {
+  const env = { DOOZER_URI: 'doozer:?ca=127.0.0.1:1&sk=hunter2' };
+  const print = async (flag: string) => {
+    const words = ['doozer', 'run', flag, '--port', '8080', 'web', '--', 'true'];
+    const { exit, said } = startProgram(words, { env });
+    expect((await exit).code, said.errors).toBe(0);
+    return said;
+  };
+  const { errors, output } = await print('--unit');
+  expect(output + errors).not.toContain('hunter2');
+  expect(output).toContain('\nEnvironmentFile=/etc/doozer/run/web.env\n');
+  expect(errors).toContain('sudo install -D -m 600 /dev/stdin /etc/doozer/run/web.env');
+  expect((await print('--unit-secrets')).output).toBe(`DOOZER_URI="${env.DOOZER_URI}"\n`);
 });
