@@ -1,12 +1,14 @@
 // Every stored sample opens completely. The samples record their ports, so all are in this one file.
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
-import { afterAll, beforeAll, describe, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { rejectUnknownOptions } from '../support/options.ts';
 import { hasPrograms } from '../support/programs.ts';
 import { isNightly, isQuick } from '../support/scale.ts';
-import { isTonight, releases } from './releases.ts';
-import { SampleSandbox } from './sample-support.ts';
+import { eventually } from '../support/until.ts';
+import { findRelease, isTonight, releases } from './releases.ts';
+import { RollingUpgrade } from './rolling-upgrade.ts';
+import { isStable, SampleSandbox } from './sample-support.ts';
 import { checks as earlierChecks } from './samples.ts';
 import { checks as checksOf040 } from './samples-0.4.ts';
 import { checks as checksOf050 } from './samples-0.5.ts';
@@ -16,7 +18,8 @@ import { checks as checksOf070 } from './samples-0.7.ts';
 import { checks as runChecksOf070 } from './samples-0.7-runs.ts';
 import { checks as checksOf080 } from './samples-0.8.ts';
 import { checks as agentChecksOf080 } from './samples-0.8-agents.ts';
-import { Sandbox } from './support.ts';
+import { checks as checksOf090 } from './samples-0.9.ts';
+import { connectReleased, Sandbox } from './support.ts';
 
 const allChecks = [
   ...earlierChecks,
@@ -28,6 +31,7 @@ const allChecks = [
   ...runChecksOf070,
   ...checksOf080,
   ...agentChecksOf080,
+  ...checksOf090,
 ];
 const checkOptions = ['title', 'since', 'needs', 'programs', 'env', 'isMain', 'isSlow', 'run'];
 for (const check of allChecks) rejectUnknownOptions(check, checkOptions);
@@ -39,17 +43,17 @@ const large = [
   ...['first.etcd', 'second.etcd', 'restored.etcd', 'importing.etcd'],
 ];
 
-const isSince = (release, since = '0.1.0') =>
-  releases.indexOf(release) >= releases.findIndex(({ version }) => version === since);
+const isSince = (release, since) =>
+  releases.indexOf(release) >= releases.indexOf(findRelease(since));
 const isLarge = (release, { needs }) =>
   isSince(release, '0.4.0') && needs.some((name) => large.includes(name));
 
-/** From 0.8.0, a release repeats only these samples of the earlier formats. */
+/** From 0.8.0, a release repeats only these samples of the formats up to 0.7.0. */
 const repeated = ['29146', '29147', '29148', 'lone'];
 
-function hasSamples(release, { needs, since }) {
+function hasSamples(release, { needs, since = '0.1.0' }) {
   if (!isSince(release, since)) return false;
-  if (!isSince(release, '0.8.0') || release.version === since) return true;
+  if (!isSince(release, '0.8.0') || isSince(findRelease(since), '0.8.0')) return true;
   return needs.length > 0 && needs.every((name) => repeated.includes(name));
 }
 
@@ -98,3 +102,25 @@ for (const release of releases) {
     }
   });
 }
+
+it('a cluster of the latest release that never ran finish-upgrade is upgraded node by node @slow', async () => {
+  const sandbox = new SampleSandbox('0.3.0').unpack('0.3.0', 'folders.tgz', [
+    '*2914[678]*',
+    '*expected-*',
+  ]);
+  onTestFinished(() => sandbox.remove());
+  const ports = [29146, 29147, 29148];
+  const addresses = ports.map((port) => `127.0.0.1:${port}`);
+  const line = (i) =>
+    `doozerd -c released -l ${addresses[i]} -w false -timeout 600 --data-dir ${ports[i]}`;
+  const upgrade = new RollingUpgrade(sandbox, addresses, line);
+  for (const i of ports.keys()) upgrade.start(i, 'released');
+  const released = await connectReleased(sandbox.install('released'), addresses);
+  onTestFinished(() => released.close());
+  await eventually(async () => expect((await released.admin.health()).upgradeWaits).toBe(true));
+
+  await upgrade.run();
+  const isStored = (file) => isStable(file) && !file.startsWith('/upgrade/');
+  for (const address of addresses)
+    await sandbox.expectFiles(await sandbox.client(address), 'released', isStored);
+});

@@ -15,6 +15,9 @@ export const releases = [
   latestRelease,
 ];
 
+export const findRelease = (version: string) =>
+  releases.find((release) => release.version === version);
+
 /** Returns true if tonight's run opens all samples of `release`. The earlier releases take turns. */
 export function isTonight(release): boolean {
   if (!isNightly) return false;

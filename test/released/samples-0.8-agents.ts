@@ -75,18 +75,18 @@ sample(
   },
 );
 
-/** Starts the run `shop`, and resolves once it has printed `pattern`. */
-async function runUntil(sandbox, flags, pattern) {
+/** Starts a run, and resolves once it has printed `pattern`. */
+export async function runUntil(sandbox, flags, pattern, name = 'shop') {
   const program = ['sh', '-c', 'echo program started; exec sleep 1000'];
   const run = sandbox.start('current', [
-    ...`${doozer} run ${flags} shop --`.split(' '),
+    ...`${doozer} run ${flags} ${name} --`.split(' '),
     ...program,
   ]);
   await eventually(() => expect(run.output).toMatch(pattern));
   return run;
 }
 
-const started = /^program started/m;
+export const started = /^program started/m;
 
 for (const [title, state, directory] of [
   ['continues on its machine', 'shop-state', 'shop-data'],

@@ -19,7 +19,7 @@ import {
 } from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import { eventually } from '../support/until.ts';
-import { releases } from './releases.ts';
+import { findRelease } from './releases.ts';
 
 /** As long as a test may take, so that a slow machine fails no request. */
 export const patienceMs = 300_000;
@@ -68,7 +68,7 @@ export class Sandbox {
 
   /** Unpacks the data that a release stored: all of an archive, or what matches `patterns`. */
   unpack(version, name = 'folders.tgz', patterns = []) {
-    const { commit } = releases.find((release) => release.version === version);
+    const { commit } = findRelease(version);
     const archive = join(top, 'test/released', commit, name);
     // Only GNU tar needs this flag.
     const flags = process.platform === 'linux' ? ['--wildcards'] : [];
