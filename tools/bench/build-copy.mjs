@@ -23,7 +23,6 @@ export function copyBuild(scratch, folder, name) {
     basename(dist) === 'dist' && existsSync(join(dirname(dist), 'bin')) ? dirname(dist) : top;
   const stand = join(scratch, `stand-${name}`);
   mkdirSync(stand);
-  // The first release has no lib directory; its programs load src.
   for (const part of ['src', 'lib', 'package.json'].filter((name) =>
     existsSync(join(dist, name)),
   )) {

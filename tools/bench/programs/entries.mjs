@@ -1,8 +1,7 @@
 // Creates log entries as a node would, using the build under test.
 import { loadModule } from '../dist.mjs';
 
-const { encodeEnvelope, putEntryHeader } = await loadModule('protocol');
-const isFlat = putEntryHeader !== undefined;
+const { encodeEnvelope } = await loadModule('protocol');
 
 export const node = 'B'.repeat(16);
 
@@ -17,16 +16,9 @@ export function entryOf(index, body) {
   return { entry: entryWith(index, payload), body: { kind: 'command', envelope } };
 }
 
-/** Older builds nest the payload and cache the encoded bytes in the entry. */
-const entryWith = (index, payload) => {
-  const place = { index, term: 1, time: 0 };
-  return isFlat ? { ...place, ...payload } : { ...place, payload, encoded: null };
-};
+const entryWith = (index, payload) => ({ index, term: 1, time: 0, ...payload });
 
 export function envelopeOf(n, command) {
   const origin = { node, boot: 1, n };
   return { origin, session: 0, seq: 0, ackedBelow: 0, by: null, wallSeconds: 0, command };
 }
-
-/** Returns the last position of a log write under both its names: older builds read `through`. */
-export const endingAt = (position) => ({ lastPosition: position, through: position });

@@ -17,10 +17,6 @@ export function tableOf(instances) {
     file(`/service/${service}/i-${i}`, { address }),
   );
   const table = new GatewayTable({ clock, logger, domain: 'doozer' });
-  // Release 0.2.0 has other names for these methods.
-  table.setCluster ??= table.begin;
-  table.applyServices ??= table.takeServices;
-  table.applyRoutes ??= table.takeRoutes;
   table.setCluster({ name: 'bench', id: 'bench', epoch: '1' });
   table.applyServices({ kind: 'all', files });
   table.applyRoutes({ kind: 'all', files: [file('/route/-', { '/': instances[0].service })] });

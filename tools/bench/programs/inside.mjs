@@ -13,9 +13,7 @@ const { limits } = await loadModule('base');
 const everyMs = 100;
 const every = Number(process.env.SNAPSHOT_EVERY_BYTES ?? 0);
 if (every > 0) {
-  // The build under test may be 0.5.0 or earlier, which uses the second name.
-  const catchUpLimit = 'catchUpLogBytes' in limits ? 'catchUpLogBytes' : 'logKeptBytes';
-  Object.assign(limits, { snapshotEveryBytes: every, [catchUpLimit]: every / 8 });
+  Object.assign(limits, { snapshotEveryBytes: every, catchUpLogBytes: every / 8 });
   // The bundle has its own copy of the limits, so the node must run the unbundled build.
   const redirect = "specifier.replace(/.dist.lib.(cli|doozerd).js$/, '/dist/src/cli/index.js')";
   register(

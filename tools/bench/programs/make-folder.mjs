@@ -3,11 +3,10 @@
 // calls the storage code of the build under test (BENCH_DIST) directly, without running a node.
 import { loadModule } from '../dist.mjs';
 import { benchFileBody, benchFilePath } from '../folder.mjs';
-import { endingAt, entryOf, node } from './entries.mjs';
+import { entryOf, node } from './entries.mjs';
 
-// Older builds require a checksum function.
-const { checksum, openDisk } = await loadModule('io/system');
-const { apply, emptyTree, encodeSnapshot, sessionsVersion, defaultTreeLimits } =
+const { openDisk } = await loadModule('io/system');
+const { apply, emptyTree, encodeSnapshot, newestVersion, defaultTreeLimits } =
   await loadModule('core/tree');
 const { openWal } = await loadModule('server/wal');
 
@@ -28,7 +27,7 @@ const foundCommand = (address) => ({
   kind: 'found',
   lineage,
   name: 'local',
-  behaviourVersion: sessionsVersion,
+  behaviourVersion: newestVersion,
   limits: defaultTreeLimits,
   files: [
     ['/ctl/name', 'local'],
@@ -51,7 +50,7 @@ function* entriesOf({ address, files, valueBytes, tail }) {
 
 async function makeFolder(plan) {
   const disk = await openDisk(plan.folder);
-  const wal = await openWal({ disk, checksum, logger: quiet });
+  const wal = await openWal({ disk, logger: quiet });
   await wal.initialiseDirectory({ nodeId: node, lineage, clusterName: 'local' });
   await wal.recover();
   const log = wal.log;
@@ -64,7 +63,7 @@ async function makeFolder(plan) {
       hardState: { term: 1, votedFor: node },
       truncateFrom: null,
       entries: waiting,
-      ...endingAt({ index: last.index, term: 1 }),
+      lastPosition: { index: last.index, term: 1 },
     });
     waiting = [];
   };

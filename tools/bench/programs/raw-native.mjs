@@ -4,13 +4,10 @@
 import { connect } from 'node:net';
 import { loadModule } from '../dist.mjs';
 
-// The first release exports these from a single protocol module.
-const { encodeClientHello, encodeRequests, decodeReplies, decodeServerHello } = await loadModule(
-  'protocol/native',
-).catch(() => loadModule('protocol'));
+const { decodeReplies, decodeServerHello, encodeClientHello, encodeRequests, nativeProtocol } =
+  await loadModule('protocol/native');
 
-/** The oldest version that nodes support. `countEvents` parses its format. */
-const oldestVersion = 4;
+const version = nativeProtocol.newest;
 const eventsKind = 8;
 const binary = 2;
 const closing = 8;
@@ -21,7 +18,7 @@ export { decodeReplies };
  * Resolves with { send(requests), close() } once the node has sent its welcome. `onMessage`
  * receives each later message, and `onEnd` the reason when the connection closes.
  */
-export function openRaw(address, onMessage, onEnd, version = oldestVersion) {
+export function openRaw(address, onMessage, onEnd) {
   const at = address.lastIndexOf(':');
   const socket = connect({ host: address.slice(0, at), port: Number(address.slice(at + 1)) });
   socket.setNoDelay(true);

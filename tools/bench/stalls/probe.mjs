@@ -12,11 +12,6 @@ import { getLaunchOptions } from '../systems/start.mjs';
 const inside = new URL('../programs/inside.mjs', import.meta.url).href;
 /** inside.mjs reports in bins of 100 ms. */
 const settleMs = 250;
-/**
- * The newest protocol version that release 0.2.0 supports, so that the benchmark runs against that
- * release too.
- */
-const protocolVersion = 10;
 const patienceMs = 120_000;
 
 export const range = (count, make) => Array.from({ length: count }, (_, i) => make(i));
@@ -120,7 +115,7 @@ export class Probe {
     const end = (reason) => {
       for (const { reject } of waiting.values()) reject(new Error(reason));
     };
-    const { send, close } = await openRaw(this.address, receive, end, protocolVersion);
+    const { send, close } = await openRaw(this.address, receive, end);
     const ask = (requests, batch = 4096) => {
       const tagged = requests.map((request) => ({ ...defaults, ...request, tag: ++tags }));
       for (let i = 0; i < tagged.length; i += batch) send(tagged.slice(i, i + batch));

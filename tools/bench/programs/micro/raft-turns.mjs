@@ -4,9 +4,6 @@ import { loadModule } from '../../dist.mjs';
 
 const { limits, createPrng } = await loadModule('base');
 const { Raft } = await loadModule('core/raft');
-// Older builds say `take`, `ref`, `through` and `boot` for `takeOutput`, `requestId`, `lastPosition`
-// and `bootNumber`. This file supports both sets of names.
-Raft.prototype.takeOutput ??= Raft.prototype.take;
 
 const ids = ['1', '2', '3'];
 const membership = {
@@ -56,7 +53,6 @@ class InMemoryCluster {
     this.#leader.step({
       kind: 'propose',
       requestId,
-      ref: requestId,
       commands,
       time: 0,
       onlyInTerm: null,
@@ -83,8 +79,7 @@ class InMemoryCluster {
     if (output === null) return false;
     this.#send(id, output.sendNow);
     const { persist } = output;
-    if (persist !== null)
-      core.step({ kind: 'persisted', through: persist.lastPosition ?? persist.through });
+    if (persist !== null) core.step({ kind: 'persisted', through: persist.lastPosition });
     this.#send(id, output.sendAfterPersist);
     const last = output.committed.at(-1);
     if (last !== undefined) {
@@ -117,7 +112,6 @@ function createRaftOptions(id, seed) {
     ...{
       id,
       bootNumber: 1,
-      boot: 1,
       prng: createPrng(seed),
       hardState: { term: 1, votedFor: null },
     },

@@ -2,10 +2,9 @@
 // of 1 and 64.
 import { join } from 'node:path';
 import { loadModule } from '../../dist.mjs';
-import { endingAt, entryOf, node } from '../entries.mjs';
+import { entryOf, node } from '../entries.mjs';
 
-// Older builds require a checksum function.
-const { checksum, openDisk } = await loadModule('io/system');
+const { openDisk } = await loadModule('io/system');
 const { openWal } = await loadModule('server/wal');
 
 const quiet = { error: console.error, info: () => {}, debug: () => {}, child: () => quiet };
@@ -15,7 +14,7 @@ const body = new Uint8Array(256);
 export async function walAppends(folder, measure) {
   for (const batchSize of [1, 64]) {
     const disk = await openDisk(join(folder, `wal-${batchSize}`));
-    const wal = await openWal({ disk, checksum, logger: quiet });
+    const wal = await openWal({ disk, logger: quiet });
     await wal.initialiseDirectory({ nodeId: node, lineage, clusterName: 'local' });
     await wal.recover();
     let index = 1;
@@ -26,13 +25,13 @@ export async function walAppends(folder, measure) {
       });
       await wal.log.save({
         ...{ snapshot: null, hardState: null, truncateFrom: null, entries },
-        ...endingAt({ index: index - 1, term: 1 }),
+        lastPosition: { index: index - 1, term: 1 },
       });
     };
     // The term must be saved before any entry of that term.
     await wal.log.save({
       ...{ snapshot: null, hardState: { term: 1, votedFor: node }, truncateFrom: null },
-      ...{ entries: [], ...endingAt({ index: 0, term: 0 }) },
+      ...{ entries: [], lastPosition: { index: 0, term: 0 } },
     });
     await measure(`walAppendOf${batchSize}`, 1, append);
     await wal.stop();
