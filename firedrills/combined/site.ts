@@ -255,7 +255,7 @@ export class Site {
     await this.insist(`doozer backup init ${store}`);
   }
 
-  /** Follows "Move to another store or key". Releases before 0.8.0 cannot retire the old store. */
+  /** Follows "Move to another store or key". */
   async moveStore(): Promise<void> {
     const [old, oldConfig] = [this.store, this.config];
     this.host('operator').write('old.key', this.readOption('backup-secret'));

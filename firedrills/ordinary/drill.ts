@@ -81,10 +81,9 @@ async function runWeek(scratch: Scratch, reporter: Reporter, job: Job): Promise<
     breachCount += breaches.length;
     for (const breach of breaches) reporter.log(`  BREACH: ${breach}`);
   };
-  for (const [i, name] of job.steps.entries()) {
+  deployment.addLongRequests();
+  for (const name of job.steps) {
     if (!week.isUsable) break;
-    // A supervisor of the previous release may not wait for slow requests.
-    if (i === Number(isOutdated)) deployment.addLongRequests();
     reporter.log(name);
     report(await week.run(name));
   }

@@ -151,10 +151,7 @@ export const steps = {
     };
     await upgrade(deployment.site.host('operator'));
     await cycleNodes(deployment, upgrade);
-    // A gateway of 0.8.0 closes its ports without first failing `/readyz`.
-    await cycleGateways(deployment, (host) =>
-      deployment.visitors.withoutGateway(host.address, () => upgrade(host)),
-    );
+    await cycleGateways(deployment, upgrade);
     await cycleWebs(deployment, upgrade);
     const { holder, standby } = await deployment.findShops();
     for (const host of [standby, holder]) {

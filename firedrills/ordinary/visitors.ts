@@ -42,7 +42,6 @@ export class Visitors {
   readonly serials = new Map<string, string>();
   readonly readyGateways = new Set<string>();
   readonly #ca: Buffer;
-  #removedGateway: string | null = null;
   readonly #stops: (() => Promise<unknown>)[] = [];
   readonly #open = new Set<{ readonly startMs: number }>();
   #count = 0;
@@ -57,21 +56,8 @@ export class Visitors {
           ([response]) => (response as IncomingMessage).resume().statusCode,
           () => null,
         );
-        const isReady = status === 200 && address !== this.#removedGateway;
-        this.readyGateways[isReady ? 'add' : 'delete'](address);
+        this.readyGateways[status === 200 ? 'add' : 'delete'](address);
       });
-  }
-
-  /** Takes a gateway out of the load balancer while `work` runs. */
-  async withoutGateway(address: string, work: () => Promise<void>): Promise<void> {
-    this.#removedGateway = address;
-    this.readyGateways.delete(address);
-    const sinceMs = sharedMs();
-    await poll('the open requests', () =>
-      [...this.#open].every(({ startMs }) => startMs > sinceMs),
-    );
-    await work();
-    this.#removedGateway = null;
   }
 
   /** Sends requests until the returned function is called, which waits for the open ones. */
