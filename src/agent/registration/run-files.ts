@@ -1,5 +1,5 @@
 // The files in the cluster that record which machine ran a program last, and how that ended.
-import { decodeUtf8, getErrorCode } from '../../base/index.ts';
+import { decodeUtf8 } from '../../base/index.ts';
 import { type Client, type Compare, put, when } from '../../client/index.ts';
 import type { ClusterSnapshot } from '../run-loop/index.ts';
 import { type LastRun, parseLastRun } from '../run-state/index.ts';
@@ -13,7 +13,7 @@ export const runPaths = (name: string) =>
     status: `/run/${name}/status`,
     /** The holder's lease length in ms, for standbys whose account cannot see that lease. */
     length: `/run/${name}/length`,
-    /** Rewritten at each start. Releases up to 0.6.0 compare its revision with the one they wrote. */
+    /** Rewritten at each start. Data that a release up to 0.6.0 last used is identified by its revision. */
     data: `/run/${name}/data`,
     /** The record of the last run. It is outdated if `data` was written later. */
     last: `/run/${name}/last`,
@@ -40,14 +40,6 @@ const bounds = { timeoutMs: 5000 };
 const isCurrent = (data: { revision: number } | null, record: { revision: number }): boolean =>
   data !== null && record.revision >= data.revision;
 
-/** Returns true if the latest start was recorded in `last`. */
-export async function hasCurrentRecord(client: Client, name: string): Promise<boolean> {
-  const paths = runPaths(name);
-  const data = await client.get(paths.data);
-  const record = await client.get(paths.last);
-  return record !== null && isCurrent(data, record);
-}
-
 /** Returns the record of the last run if it has unsaved changes, and a function that gives them up. */
 export async function readUnsavedRun(
   client: Client,
@@ -69,12 +61,6 @@ export async function readUnsavedRun(
   return { last, giveUp };
 }
 
-/** An account may be limited to the files that earlier releases used. */
-function ignoreDenial(error: unknown): null {
-  if (getErrorCode(error) !== 'ERR_ACCESS_DENIED') throw error;
-  return null;
-}
-
 export async function readRunFiles(
   client: Client,
   options: SnapshotOptions,
@@ -84,7 +70,7 @@ export async function readRunFiles(
     client.admin.members(bounds),
     client.walk(`${paths.lock}/*`, bounds).toArray(),
     client.get(paths.data, bounds),
-    client.get(paths.unkept, bounds).catch(ignoreDenial),
+    client.get(paths.unkept, bounds),
   ]);
   // Read second, so that a start in between does not make the record look outdated.
   const record = await client.get(paths.last, bounds);

@@ -66,13 +66,9 @@ export type SingletonLockOptions = {
  * The locally stored record of a lock. It is guaranteed to be held until `endMs`, in ms since boot.
  */
 type StoredLock = {
-  /**
-   * The cluster id, because another cluster may have a lock with the same path, token and lease.
-   * Earlier releases omit it.
-   */
-  readonly cluster?: string;
-  /** Releases up to 0.6.0 omit it. */
-  readonly boot?: string;
+  /** The cluster id, because another cluster may have a lock with the same path, token and lease. */
+  readonly cluster: string;
+  readonly boot: string;
   readonly path: string;
   readonly token: number;
   readonly lease: number;
@@ -122,7 +118,7 @@ export class SingletonLock {
   #lock: Lock | null = null;
   #client: Client | null = null;
   #clusterId = '';
-  /** Empty until the cluster has been restored, as in the records of earlier releases. */
+  /** Empty until the cluster has been restored, as in the stored records. */
   #epoch = '';
   #longestLeaseMs = 0;
   /** Aborts to leave the queue. */
@@ -141,14 +137,12 @@ export class SingletonLock {
   #lockPath = '';
 
   constructor(options: SingletonLockOptions) {
-    const { boot, cluster, hasSurvivor, localRecord, onFatal } = options;
+    const { boot, cluster, localRecord, onFatal } = options;
     const stored = parseStoredLock(localRecord.read());
     this.#options = options;
     this.#getAddress = options.service && followOwnAddress(options.service.advertisedAddress);
-    this.#storedLock = stored && mayResumeLock(stored.boot, boot, hasSurvivor) ? stored : null;
+    this.#storedLock = stored && mayResumeLock(stored.boot, boot) ? stored : null;
     this.#lockPath = this.#storedLock?.path ?? '';
-    // A later successor would take the lock of an earlier release for its own.
-    if (stored !== this.#storedLock) localRecord.write('');
     this.#renewalTimer = setInterval(() => this.#storeRenewal(), pollIntervalMs);
     this.#connectionLoop = stayConnected(
       cluster,
@@ -281,7 +275,8 @@ export class SingletonLock {
 
   async #acquireAndHold(client: Client, signal: AbortSignal): Promise<void> {
     await this.#identifyCluster(client, signal);
-    if ((this.#storedLock?.cluster ?? this.#clusterId) !== this.#clusterId) this.#clearLock();
+    if (this.#storedLock !== null && this.#storedLock.cluster !== this.#clusterId)
+      this.#clearLock();
     const { name, onAcquired, onLeaseChanged, onRecordChanged } = this.#options;
     const paths = runPaths(name);
     this.#client = client;
@@ -461,9 +456,9 @@ async function follow(
 function parseStoredLock(line: string | null): StoredLock | null {
   const stored = parseRecord(line ?? '');
   if (stored === null) return null;
-  const { cluster = '', endMs, lease, lengthMs, path, token } = stored;
+  const { boot, cluster, endMs, lease, lengthMs, path, token } = stored;
   const isValid =
-    [cluster, path].every((text) => typeof text === 'string') &&
+    [boot, cluster, path].every((text) => typeof text === 'string') &&
     [lease, token].every((id) => Number.isSafeInteger(id)) &&
     [endMs, lengthMs].every((ms) => Number.isFinite(ms));
   return isValid ? (stored as StoredLock) : null;

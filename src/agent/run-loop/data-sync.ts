@@ -152,7 +152,6 @@ export class DataSync {
   ): Promise<RunEvent> {
     const { isFinal, signal } = request;
     this.#isInUse = !isFinal;
-    if (isFinal) this.#views.showFinalSaveBegun();
     // Not in the queue, where an earlier save may be waiting for a store that hangs.
     const equalSaves = isFinal ? await this.#recordIfUnchanged(signal) : [];
     if (equalSaves.length > 0 && !signal.aborted) onUnchanged();

@@ -11,8 +11,6 @@ export type DataViewsDeps = {
   readonly describeChoices: (view: KeptView) => readonly string[];
 };
 
-const unfinished = 'the final save has not finished';
-
 export function describeError(error: unknown): string {
   if (getErrorCode(error) === 'ENOSPC') {
     return 'the disk is full: a save needs space for the changed files, and a load for all files; earlier loads may have left copies in .doozer/replaced* and .doozer/unsaved-*';
@@ -84,19 +82,10 @@ export class DataViews {
     if (line !== null) this.#logProblem(line, data);
   }
 
-  /** Earlier releases of `--stop` report a view with a problem as unsaved, also if this process dies. */
-  showFinalSaveBegun(): void {
-    const clean = this.#unsaved().filter(([, view]) => view.problem === null);
-    this.update(
-      clean.map(([data]) => data),
-      { problem: unfinished },
-    );
-  }
-
   /** Logs each item that lacks its final save. `reason` applies if no attempt has failed. */
   reportUnsaved(reason: string): void {
     for (const [data, view] of this.#unsaved()) {
-      const isSaveProblem = ![null, unfinished, this.#loggedLoadProblem].includes(view.problem);
+      const isSaveProblem = ![null, this.#loggedLoadProblem].includes(view.problem);
       const problem = isSaveProblem ? view.problem : reason;
       this.update([data], { problem, question: null });
       this.#deps.log(`the latest changes in "${view.folder}" were NOT SAVED: ${problem}`);
@@ -119,8 +108,7 @@ function describeChange(before: KeptView, now: KeptView): string | null {
   if (problem !== null) return problem === before.problem ? null : `NOT SAVED: ${problem}`;
   if (isConsistent) {
     if (!before.isConsistent) return `the save of "${folder}" is consistent again`;
-    const hadFailed = before.problem !== null && before.problem !== unfinished;
-    return hadFailed ? `"${folder}" is saved again` : null;
+    return before.problem === null ? null : `"${folder}" is saved again`;
   }
   if (!before.isConsistent && before.problem === null) return null;
   const fallback = consistentAt

@@ -17,7 +17,7 @@ export type ClusterSnapshot = ClusterRecord & {
   readonly writeUnkept: (start: string, token: number) => Promise<unknown>;
   /**
    * Replaces the record. Fails if it has changed since the snapshot, or if the lock with `token`
-   * was lost. A new `id` also changes the note, for machines with earlier releases.
+   * was lost. A new `id` also changes the note, which outdates copies that have only a note.
    */
   readonly write: (run: LastRun, token: number | null) => Promise<void>;
 };

@@ -8,14 +8,9 @@ export const leaseFractions = { stop: 1 / 3, recover: 1 / 5, kill: 1 / 10 } as c
 
 /**
  * Returns true if a lock that was stored on `storedBoot` belongs to this process. A disk image
- * contains the lock of a machine that may still be running. Releases up to 0.6.0 stored no boot, so
- * only a surviving process of the run shows that their lock is from this one.
+ * contains the lock of a machine that may still be running.
  */
-export const mayResumeLock = (
-  storedBoot: string | undefined,
-  boot: string,
-  hasSurvivor: boolean,
-): boolean => (storedBoot === undefined ? hasSurvivor : storedBoot === boot);
+export const mayResumeLock = (storedBoot: string, boot: string): boolean => storedBoot === boot;
 
 /** Returns true if more than the given fraction of the lease with `token` remains. */
 export function isLeaseAbove(

@@ -61,7 +61,7 @@ export function toShownState({ order, phase }: RunState): ShownState {
 export const wantsLock = ({ areVariablesKnown, order, refusal }: RunState): boolean =>
   areVariablesKnown && refusal === null && order !== 'stop';
 
-/** The reports of a holder that cannot start. Release 0.7.0 reports an open choice as `noData`. */
+/** The reports of a holder that cannot start. */
 export const holderProblems = {
   choice: 'it needs a choice',
   noData: 'it is waiting for its data',
@@ -91,7 +91,7 @@ export type ClusterStatus = {
   /** The holder of the lock followed by the standbys. */
   readonly queue: readonly string[];
   readonly instances: readonly { readonly state: string; readonly reason: string }[];
-  /** The holder's report. Releases up to 0.6.0 make none. */
+  /** The holder's report. */
   readonly problem?: string | null;
 };
 

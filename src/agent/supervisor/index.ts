@@ -4,7 +4,7 @@
 //
 // A run has at most one supervisor and one program on a machine. The supervisor and a shell
 // watchdog restart each other, and the program outlives both, but not its lease. They share state
-// only through the files of the run directory, whose format must stay compatible with release 0.2.0.
+// only through the files of the run directory, which every later release must be able to read.
 export { runCheckCommand } from './check-command.ts';
 export type { ClusterListener, ReportedHealth, RunCluster } from './cluster.ts';
 export type { RunView } from './control.ts';

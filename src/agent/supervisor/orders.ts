@@ -15,7 +15,7 @@ export function readStopOptions(run: RunDirectory): StopOptions {
   return { stopMs: typeof stopMs === 'number' ? stopMs : null, isForced: isForced === true };
 }
 
-/** The options have a file of their own, because earlier releases compare the whole order. */
+/** The options have a file of their own, because supervisors compare the whole order. */
 export function writeOrder(
   run: RunDirectory,
   order: RunOrder,

@@ -158,7 +158,7 @@ function describeExit(status: number | null, report: string): string {
   const signal = Object.entries(constants.signals).find(([, number]) => number === status - 128);
   if (signal !== undefined) {
     const [name] = signal;
-    // Shells never report these two, and the shell of release 0.2.0 reports nothing.
+    // Shells never report these two, and a report that could not be stored is empty.
     if (name === 'SIGINT' || name === 'SIGPIPE' || report === '') {
       return `exited with status ${status}, or was killed by ${name}`;
     }

@@ -17,7 +17,6 @@ import { originalEnvironment } from './environment.ts';
 import { isSuccessor, toInheritedPhase } from './inheritance.ts';
 import { createDataSync, type DataOptions, noData } from './keep/create-data-sync.ts';
 import { recordRunWithoutData } from './keep/stored-options.ts';
-import { readKeptViews } from './keep/views.ts';
 import { LeaseWatchdog } from './lease-watchdog.ts';
 import { defaultStopOptions, readOrder, readStopOptions, writeOrder } from './orders.ts';
 import { ProgramOutput } from './output/output.ts';
@@ -239,13 +238,12 @@ export class Supervisor {
     const { cwd, program, runDirectory } = this.#plan;
     const { record, shell } = this.#predecessor;
     const lock = this.#cluster?.lock ?? null;
-    const token = lock === null ? 0 : (lock.lease?.token ?? null);
     const isSame =
       JSON.stringify([record?.program, record?.cwd]) === JSON.stringify([program, cwd]);
     return {
       boot: this.#boot,
       isSuccessor: isSuccessor(),
-      stored: toInheritedPhase(record, this.#boot, token, readKeptViews(runDirectory)),
+      stored: toInheritedPhase(record, this.#boot),
       lease: lock?.lease ?? null,
       program: shell === null ? 'none' : isSame || isSuccessor() ? 'same' : 'other',
       order: this.#readOrder(),

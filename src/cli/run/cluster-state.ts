@@ -45,7 +45,7 @@ export async function withTemporaryClient<T>(
 }
 
 export async function readClusterRunState(client: Client, name: string): Promise<ClusterRunState> {
-  const { hasCurrentRecord, runPaths } = await import('../../agent/registration/index.ts');
+  const { runPaths } = await import('../../agent/registration/index.ts');
   const paths = runPaths(name);
   const readHolder = async () => {
     const entries = await client.walk(`${paths.lock}/*`).toArray();
@@ -53,7 +53,7 @@ export async function readClusterRunState(client: Client, name: string): Promise
     return { queue: entries.map(({ body }) => decodeUtf8(body)), status };
   };
   let { queue, status } = await readHolder();
-  // A holder reports just after it gets the lock, unless it has a release up to 0.6.0.
+  // A holder reports just after it gets the lock.
   for (let i = 0; i < 5 && queue.length > 0 && status === null; i++) {
     await sleep(100);
     ({ queue, status } = await readHolder());
@@ -87,9 +87,11 @@ export async function readClusterRunState(client: Client, name: string): Promise
       ...(choice && { choice }),
     };
   }
-  // A release up to 0.6.0 would have made the record outdated before it started the program.
-  const isSilent = queue.length > 0 && (await hasCurrentRecord(client, name));
-  return { queue, instances, ...(isSilent && { problem: 'its supervisor has not reported' }) };
+  return {
+    queue,
+    instances,
+    ...(queue.length > 0 && { problem: 'its supervisor has not reported' }),
+  };
 }
 
 /** Returns the run whose unsaved changes the holder of the lock is waiting for, or `null`. */

@@ -80,12 +80,9 @@ export async function sendRunRequest(
 }
 
 function listUnsaved(before: RunView | null, after: RunView | null): readonly KeptView[] {
-  const kept = after?.kept ?? [];
-  const phase = after?.record?.phase;
-  if (phase !== undefined) return findUnsaved(phase, kept);
-  // Releases up to 0.6.0 record only a save that has begun or failed.
-  if (before === null || !['running', 'waiting', 'stopping'].includes(before.record?.state ?? ''))
-    return [];
-  if (before.keepers.length === 0) return findUnsaved({ owesSave: true }, kept);
-  return before.program === null ? [] : kept.filter(({ problem }) => problem !== null);
+  // A record of a release up to 0.6.0 has no phase, so its state before the stop decides.
+  const owesSave =
+    after?.record?.phase?.owesSave ??
+    ['running', 'waiting', 'stopping'].includes(before?.record?.state ?? '');
+  return findUnsaved({ owesSave }, after?.kept ?? []);
 }

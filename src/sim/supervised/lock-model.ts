@@ -24,7 +24,7 @@ export class LockModel {
     this.#boot = boot;
     this.#process = `${host.name} ${site.world.actionCount}`;
     this.#store = store;
-    this.#stored = lock !== null && mayResumeLock(lock.boot, boot, false) ? lock : null;
+    this.#stored = lock !== null && mayResumeLock(lock.boot, boot) ? lock : null;
     this.#cluster = site.cluster.id;
   }
 

@@ -10,14 +10,10 @@ export type Checkpoint = { readonly printed: Offsets; readonly logged: Offsets }
 export const formatCheckpoint = ({ logged, printed }: Checkpoint): string =>
   [printed.stdout, printed.stderr, logged.stdout, logged.stderr].join(',');
 
-/**
- * Reads the checkpoint of the previous supervisor. Release 0.2.0 stored a single number, the printed
- * part of the file `output`. Returns null if there is none, or if that supervisor ended normally.
- */
-export function readCheckpoint(runDirectory: RunDirectory): Checkpoint | number | null {
+/** Returns the previous supervisor's checkpoint, or null if there is none or it ended normally. */
+export function readCheckpoint(runDirectory: RunDirectory): Checkpoint | null {
   const [, , beat, word = ''] = runDirectory.readFirstLine('keeper')?.split(' ') ?? [];
   if (beat === 'end') return null;
-  if (/^\d+$/.test(word)) return Number(word);
   if (!/^\d+(,\d+){3}$/.test(word)) return null;
   const [a = 0, b = 0, c = 0, d = 0] = word.split(',').map(Number);
   return { printed: { stdout: a, stderr: b }, logged: { stdout: c, stderr: d } };

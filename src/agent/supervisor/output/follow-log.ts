@@ -53,7 +53,7 @@ class LogCursor {
     const earlier = this.#readRotatedTail(start);
     if (this.#log.startOffset() !== start) return null;
     if (current === null) {
-      // If the offset still has not moved, a user or release 0.2.0 has emptied the file.
+      // If the offset still has not moved, a user has emptied the file.
       if (this.#wasFileTruncated) this.#nextOffset = start;
       this.#wasFileTruncated = !this.#wasFileTruncated;
       return null;

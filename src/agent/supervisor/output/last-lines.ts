@@ -6,8 +6,8 @@ import { OutputLog } from './log.ts';
 import { Spool, streams } from './spool.ts';
 
 /**
- * The supervisor message that precedes the output of each start. It is also searched for in logs
- * that 0.2.0 wrote, so it must not change.
+ * The supervisor message that precedes the output of each start. It is also searched for in stored
+ * logs, so it must not change.
  */
 export const startMessage = (name: string): string => `${name} is started`;
 
@@ -57,7 +57,7 @@ function readLines(runDirectory: RunDirectory): readonly string[] {
 /** Output that is not in the log yet, because a line is unfinished or no supervisor runs. */
 export function readUnlogged(runDirectory: RunDirectory): readonly string[] {
   const checkpoint = readCheckpoint(runDirectory);
-  if (checkpoint === null || typeof checkpoint === 'number') return [];
+  if (checkpoint === null) return [];
   return streams.map((stream) => {
     const spool = new Spool(runDirectory.path, stream);
     const from = Math.max(checkpoint.logged[stream], spool.endOffset - limits.runOutputKeptBytes);

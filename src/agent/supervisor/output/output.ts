@@ -1,14 +1,13 @@
 // Captures a program's output. A relay process copies each stream from a pipe into a spool file on
 // disk, so capturing continues without the supervisor. The supervisor reads the spool files twice:
 // once to print them, and once to write the log.
-import { closeSync, openSync, readdirSync, renameSync, rmSync, statfsSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, openSync, statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../../base/index.ts';
 import { findProcessByArgument, isAlive } from '../processes.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { trySpawn } from '../try-spawn.ts';
-import { type Checkpoint, formatCheckpoint, readCheckpoint } from './checkpoint.ts';
+import { formatCheckpoint, readCheckpoint } from './checkpoint.ts';
 import { OutputLineReader, type Spools } from './line-reader.ts';
 import { OutputLog } from './log.ts';
 import { type Print, Printer } from './printer.ts';
@@ -50,8 +49,7 @@ export class ProgramOutput {
     this.#relayTitlePrefix = `relay-${runDirectory.processMarker().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
     this.#log = new OutputLog(runDirectory.path, runDirectory.writer);
-    const stored = readCheckpoint(runDirectory);
-    const checkpoint = typeof stored === 'number' ? this.#convertLegacyLogToSpool(stored) : stored;
+    const checkpoint = readCheckpoint(runDirectory);
     const [stdout, stderr] = [
       new Spool(runDirectory.path, 'stdout', runDirectory.writer),
       new Spool(runDirectory.path, 'stderr', runDirectory.writer),
@@ -210,22 +208,6 @@ export class ProgramOutput {
     this.#preallocatedAtMs.set(path, now);
     const bytes = limits.runOutputBytesMax + limits.runOutputKeptBytes;
     trySpawn(['fallocate', '--keep-size', '--length', String(bytes), path], { stdio: 'ignore' });
-  }
-
-  /**
-   * A program started by release 0.2.0 writes directly to the log file, so that file is turned into
-   * the stdout spool file.
-   */
-  #convertLegacyLogToSpool(printed: number): Checkpoint | null {
-    const { path } = this.#runDirectory;
-    try {
-      const stale = readdirSync(path).filter((name) => /^std(out|err)(\.\d+)?$/.test(name));
-      for (const name of stale) rmSync(join(path, name));
-      renameSync(this.#log.path, join(path, 'stdout'));
-    } catch {
-      return null;
-    }
-    return { printed: { stdout: printed, stderr: 0 }, logged: { stdout: 0, stderr: 0 } };
   }
 }
 

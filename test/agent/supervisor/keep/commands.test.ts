@@ -82,14 +82,3 @@ it('-before-save copies excluded data into the first save, and its failure after
   await there.start();
   expect(readFileSync(join(there.root, 'copy'), 'utf8')).toBe('data');
 });
-
-it('reports the data as not saved until the final save has finished', async () => {
-  const { state } = createTestRun('shop');
-  const commands = { save: 'true', load: null, cwd: state };
-  const { saveFinal, start, view } = supervisor(join(state, 'here'), { commands });
-  await start();
-  const leaving = saveFinal();
-  expect(view().problem).toBe('the final save has not finished');
-  await leaving;
-  expect(view().problem).toBeNull();
-});
