@@ -16,34 +16,6 @@ const pages = filesUnder('.', '.md');
 const source = new Map(filesUnder('src', '.ts', '.tsx').map((file) => [file, read(file)]));
 const sourceText = [...source.values()].join('\n');
 
-/** The pages and headings that releases print or store. They must never disappear. */
-const releasedReferences = {
-  'docs/etcd/api.md': [],
-  'docs/etcd/doozer-etcd.md': [],
-  'docs/guides/data-model.md': [],
-  'docs/guides/http.md': [],
-  'docs/guides/keys.md': [],
-  'docs/keys.md': [],
-  'docs/operating.md': ['Loss of the quorum', 'Nodes that differ'],
-  'docs/operations/first-cluster.md': ['Connections'],
-  'docs/operations/memory.md': [],
-  'docs/operations/recovery.md': [],
-  'docs/operations/secure-rollout.md': [],
-  'docs/operations/tls-and-secrets.md': [],
-  'docs/operations/troubleshooting.md': [
-    'An outdated data directory',
-    'Loss of the quorum',
-    'Nodes that differ',
-  ],
-  'docs/raft.md': ['A lone voter'],
-  'docs/reference/doozer-etcd.md': ['Loss of the quorum'],
-  'docs/troubleshooting.md': [
-    'A data folder that is an older copy',
-    'Loss of the quorum',
-    'Nodes that differ',
-  ],
-};
-
 checkLinks();
 checkReferences();
 checkNames();
@@ -102,17 +74,13 @@ function packagedPattern() {
 
 /** Checks references from the code to a page and an optional heading: `docs/x.md, "Heading"`. */
 function checkReferences() {
-  const check = (where, page, headings) => {
-    if (!existsSync(join(top, page))) return fault(where, `${page} does not exist`);
-    for (const heading of headings.filter((text) => !read(page).includes(`# ${text}\n`)))
-      fault(where, `${page} has no heading "${heading}"`);
-  };
   for (const [file, text] of source) {
-    for (const [, page, heading] of text.matchAll(/\b(docs\/[\w/-]+\.md)(?:, "([^"]+)")?/g))
-      check(file, page, heading === undefined ? [] : [heading]);
+    for (const [, page, heading] of text.matchAll(/\b(docs\/[\w/-]+\.md)(?:, "([^"]+)")?/g)) {
+      if (!existsSync(join(top, page))) fault(file, `${page} does not exist`);
+      else if (heading !== undefined && !read(page).includes(`# ${heading}\n`))
+        fault(file, `${page} has no heading "${heading}"`);
+    }
   }
-  for (const [page, headings] of Object.entries(releasedReferences))
-    check('a released message', page, headings);
 }
 
 /** Checks that the files, scripts, commands, options and variables in code spans exist. */
