@@ -27,14 +27,6 @@ export {
   writeLatin1,
 } from './bytes.ts';
 export {
-  createChangeNonce,
-  type DigitsMeaning,
-  hashChangeTag,
-  isCommandOf060,
-  listImportNonceMin,
-  parseIdDigits,
-} from './changes/digits-060.ts';
-export {
   type ChangeReference,
   type ChangeTag,
   changeIdHint,

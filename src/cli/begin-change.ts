@@ -1,12 +1,6 @@
 // Names the change that a command makes, and states its purpose.
 
-import {
-  type ChangePurpose,
-  changeNonceLimit,
-  createChangeNonce,
-  type DigitsMeaning,
-  limits,
-} from '../base/index.ts';
+import { type ChangePurpose, limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import { isFlagOn, type ParsedFlags, readFlags, shownSpellings } from './arguments/flags.ts';
 import { messageFlag } from './arguments/shared-flags.ts';
@@ -39,8 +33,6 @@ export function describeCommand(
 export function beginChange(
   client: Client,
   purpose: CommandPurpose & Partial<ChangePurpose>,
-  digits: DigitsMeaning = purpose.isListImport ? 'listImport' : 'command',
 ): void {
-  const nonce = createChangeNonce(digits, Math.floor(Math.random() * changeNonceLimit));
-  client.admin.beginChange({ nonce, purpose: { ...purpose, client: 'command' } });
+  client.admin.beginChange({ purpose: { ...purpose, client: 'command' } });
 }

@@ -230,19 +230,13 @@ export class Admin {
   /**
    * Makes this client's later writes one change, which `doozer undo` reverts together, until the next
    * call. Use another client for writes that do not belong to it. The lists of changes show
-   * `purpose.message`. Leave `nonce` and `purpose.client` to the `doozer` command.
+   * `purpose.message`. Leave `purpose.client` to the `doozer` command.
    *
    * @throws TypeError if the purpose is invalid, or its message too long.
    */
-  beginChange(options?: {
-    readonly nonce?: number;
-    readonly purpose?: Partial<ChangePurpose>;
-  }): void {
-    const { nonce, purpose } = options ?? {};
-    this.#requests.beginChange(
-      typeof nonce === 'number' ? nonce >>> 0 : undefined,
-      purpose === undefined ? undefined : completePurpose(purpose),
-    );
+  beginChange(options?: { readonly purpose?: Partial<ChangePurpose> }): void {
+    const { purpose } = options ?? {};
+    this.#requests.beginChange(purpose === undefined ? undefined : completePurpose(purpose));
   }
 
   /** Returns true once the client has connected to a cluster with behaviour version 8 or later. */

@@ -100,7 +100,6 @@ export const beginChange = (action: string): Change => ({
   purpose: String(new URLSearchParams({ action })),
 });
 
-/** @param id  has the digits that release 0.6.0 reads. */
 export const beginUndo = (id: string, undoes: string, isForced = false): Change => ({
   id,
   purpose: String(

@@ -1,4 +1,4 @@
-// What a change records about itself from behaviour version 8 on.
+// What a change records about itself.
 import { utf8 } from '../bytes.ts';
 import { limits } from '../limits.ts';
 import { truncateForMessage } from '../text.ts';
@@ -32,7 +32,7 @@ export const unstatedPurpose: ChangePurpose = {
   isListImport: false,
 };
 
-/** What a log entry records of its sender. Only a client of 0.6.0 adds an id without a purpose. */
+/** What a log entry records of its sender. Only entries of earlier releases have an id without a purpose. */
 export type ChangeLabel = ChangeTag | { readonly tag: string; readonly purpose: ChangePurpose };
 
 /** The request that caused an event. */
@@ -40,7 +40,7 @@ export type WriteSource = {
   readonly tag: ChangeTag;
   /** The revision of the request's first event. */
   readonly firstRevision: number;
-  /** Missing without an id, before behaviour version 8, and for a command of release 0.6.0. */
+  /** Missing without an id, and for some writes that earlier releases stored. */
   readonly purpose?: ChangePurpose | undefined;
 };
 

@@ -1,7 +1,7 @@
 // Decides which directories an import replaces with a list. Numeric names may also be ids, as in
 // /customers/1001, and an import without --prune must not delete those. A file does not record that an
 // import wrote it, so this looks for evidence in the names, the ages and the history.
-import { parseIdDigits, type WriteSource } from '../../base/index.ts';
+import type { WriteSource } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { checkMemory } from './memory-check.ts';
@@ -33,11 +33,7 @@ type Items = ReadonlyMap<string, Item>;
 /** Empty items store no file. Numbers with more gaps than this are ids. */
 const emptyItemsMax = 16;
 
-const isListImport = ({ purpose, tag }: WriteSource): boolean =>
-  purpose?.isListImport ?? (typeof tag === 'string' && parseIdDigits(tag).isListImport);
-
-const isImportOf060 = ({ purpose, tag }: WriteSource): boolean =>
-  purpose === undefined && typeof tag === 'string' && parseIdDigits(tag).isImportOf060;
+const isListImport = ({ purpose }: WriteSource): boolean => purpose?.isListImport === true;
 
 const itemNumber = /^(?:0|[1-9][0-9]*)$/;
 
@@ -137,7 +133,7 @@ export class StoredLists {
     const isEarlierItem = (file: File): boolean => {
       const created = getItemCreated(file);
       const creator = creators.get(created);
-      if (creator !== undefined && !isImportOf060(creator)) {
+      if (creator !== undefined) {
         if (!isListImport(creator)) return false;
         // The mark does not cover a number that was too high for an item when it was created.
         if (canBeItem(Number(getName(file)), olderCounts.get(created) ?? 0)) return true;

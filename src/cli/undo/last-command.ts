@@ -71,7 +71,6 @@ export async function findLastCommand(context: UndoContext, selection: Selection
     `doozer: the last command is ${describe(last)}${last.target === null ? '' : ', which was an undo'}`,
   );
 
-  // Scripts for release 0.6.0 may rely on this choice.
   if (skipped[0] !== undefined)
     printNotice(
       `doozer: warning: this passes over your later ${describe(skipped[0])}; to take that back instead, run: ${formatUndo('--change', skipped[0].id)}`,
@@ -110,11 +109,11 @@ function describe({ by, id, logged }: NamedChange): string {
  * only took back what they did after that command. `describeDoubt` covers their other commands.
  */
 function isStepBack(
-  { action, client, hasPurpose, logged, undoes }: NamedChange,
+  { action, client, logged, undoes }: NamedChange,
   last: NamedChange | null,
   isUsers: (change: NamedChange) => boolean,
 ): boolean {
-  if (!hasPurpose || logged === null || logged.undone === 'all') return true;
+  if (logged === null || logged.undone === 'all') return true;
   if (undoes === null || !isUsers(undoes)) return client !== 'web';
   if (action === undoActions.last) return true;
   return action !== undoActions.forced && undoes.firstRevision >= (last?.firstRevision ?? 0);

@@ -1,5 +1,4 @@
 // Reads the changes that have an id, among which `--last` chooses.
-import { hashChangeTag } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import {
   ChangeLog,
@@ -16,8 +15,6 @@ export type NamedChange = Intent & {
   readonly id: string;
   readonly by: NonNullable<WriteRecord['by']>;
   readonly firstRevision: number;
-  /** False if only the digits of the id say what it was. */
-  readonly hasPurpose: boolean;
   /** `null` if it failed, or changed only /ctl, files with a lease or the records of `doozer run`. */
   logged: LoggedChange | null;
   /** The one change that it undoes, if that has an id and is in the list. */
@@ -47,22 +44,19 @@ export async function listNamedChanges(
     if (typeof id !== 'string' || by === null || !isSelected) continue;
     if (isUndoable(record) && selection.isListed(path)) log.add(record);
     if (changeById.has(id)) continue;
-    const facts = { id, by, firstRevision: revision, hasPurpose: sender?.purpose !== undefined };
+    const facts = { id, by, firstRevision: revision };
     changeById.set(id, { ...readIntent(sender), ...facts, logged: null, undoes: null });
   }
   for (const logged of log.finish()) {
     const change = changeById.get(logged.id);
     if (change !== undefined) change.logged = logged;
   }
-  const changeByHash = new Map<string, NamedChange>();
   for (const change of changeById.values()) {
     const { client, logged, target } = change;
-    if (target?.kind === 'hash') change.undoes = changeByHash.get(target.hash) ?? null;
-    else if (target?.kind === 'id') change.undoes = changeById.get(target.id) ?? null;
+    if (target?.kind === 'id') change.undoes = changeById.get(target.id) ?? null;
     // The web view's Revert names revisions. So does --to, which counts as a command of its own.
     else if (client === 'web')
       change.undoes = changeById.get(logged?.undoneChange?.id ?? null) ?? null;
-    changeByHash.set(hashChangeTag(change.id), change);
   }
   return {
     changes: [...changeById.values()].reverse(),

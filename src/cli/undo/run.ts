@@ -162,8 +162,7 @@ export async function beginUndo(
             last: Math.max(revision + 1, await client.revision()),
           },
         );
-  const digits = only === undefined ? 'revert' : { undoes: only };
-  beginChange(client, { ...purpose, action: undoActions[action], undoes }, digits);
+  beginChange(client, { ...purpose, action: undoActions[action], undoes });
 }
 
 /** Returns the paths that could not be written. */

@@ -1,8 +1,8 @@
 import {
   type ChangePurpose,
   type ClusterError,
+  changeNonceLimit,
   formatChangeId,
-  listImportNonceMin,
   type Revision,
 } from '../../base/index.ts';
 import {
@@ -84,10 +84,10 @@ export class Requests {
     controller.abort(reason);
   }
 
-  beginChange(nonce: number | undefined, purpose: ChangePurpose | undefined): void {
+  beginChange(purpose: ChangePurpose | undefined): void {
     let changeId: string | null = null;
     this.#getCurrentChange = () => {
-      changeId ??= this.createChangeId(nonce);
+      changeId ??= this.createChangeId();
       return changeId === null ? null : { changeId, purpose };
     };
   }
@@ -101,11 +101,11 @@ export class Requests {
   }
 
   /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
-  createChangeId(nonce?: number): string | null {
+  createChangeId(): string | null {
     const { connections, prng } = this.deps;
     if (connections.behaviourVersion < changeTagsVersion) return null;
     const revision = Math.max(this.#highestSeenRevision, connections.welcomeRevision);
-    return formatChangeId(revision, nonce ?? prng.below(listImportNonceMin));
+    return formatChangeId(revision, prng.below(changeNonceLimit));
   }
 
   createCall<Kind extends RequestKind>(

@@ -1,12 +1,6 @@
 // The list of changes that the command and the web view show: what each was, and whether it is undone.
-import { formatChangeReference, hashChangeTag, undoActions } from '../../base/index.ts';
-import {
-  type Change,
-  ChangeGrouper,
-  formatChangeName,
-  formatRange,
-  toSenderKey,
-} from './grouper.ts';
+import { formatChangeReference, undoActions } from '../../base/index.ts';
+import { type Change, ChangeGrouper, formatChangeName, formatRange } from './grouper.ts';
 import { type Intent, readIntent } from './intent.ts';
 import type { WriteRecord } from './record.ts';
 
@@ -63,16 +57,10 @@ export class ChangeLog {
 
 function linkUndos(changes: readonly LoggedChange[]): void {
   const byName = new Map<string, LoggedChange>();
-  const byHash = changes.some(({ target }) => target?.kind === 'hash')
-    ? new Map<string, LoggedChange>()
-    : null;
   for (const change of changes) {
     const { target } = change;
-    if (target?.kind === 'hash') change.undoneChange = byHash?.get(target.hash) ?? null;
-    else if (target !== null && target.kind !== 'unknown')
-      change.undoneChange = byName.get(formatChangeReference(target)) ?? null;
+    if (target !== null) change.undoneChange = byName.get(formatChangeReference(target)) ?? null;
     byName.set(formatRange(change), change).set(formatChangeName(change), change);
-    byHash?.set(hashChangeTag(toSenderKey(change.first)), change);
   }
 }
 

@@ -3,9 +3,14 @@
 // A later write protects its file until it is undone itself. Each write therefore adds a version on top
 // of the one that it replaced, except that of an undo, which returns to an earlier version. The file is
 // as the change left it whenever the change's own version is on top.
-import { type ChangeTag, hashChangeTag, limits, type WriteSource } from '../../base/index.ts';
+import {
+  type ChangeReference,
+  type ChangeTag,
+  limits,
+  type WriteSource,
+} from '../../base/index.ts';
 import type { Fingerprint } from './fingerprint.ts';
-import { isSameTarget, readIntent, type UndoTarget } from './intent.ts';
+import { isSameTarget, readIntent } from './intent.ts';
 import type { WriteRecord } from './record.ts';
 
 /** `null` if there is no file, and `undefined` if the history omits the value. */
@@ -34,14 +39,14 @@ export class ChangedFile {
   /** The revision of the version that it replaced, or 0 if there is none or it is unknown. */
   readonly pastRevision: number;
   /** Set if the change is itself an undo. */
-  readonly #ownTarget: UndoTarget | null;
+  readonly #ownTarget: ChangeReference | null;
   #latestRevision: number;
   /** Lacks the latest write, whose value only the next write or the present reveals. */
   #top: StackedVersion | null = null;
   #isLatestOwn = true;
   #isLatestLeased: boolean;
   /** Set if the latest write belongs to an undo. */
-  #latestTarget: UndoTarget | null = null;
+  #latestTarget: ChangeReference | null = null;
   #laterWrites: LaterWrite[] | null = null;
   #isWrittenByHand: boolean;
 
@@ -130,7 +135,7 @@ export class ChangedFile {
   }
 
   /** Returns the version from which an undo of `target` searches downwards for its value. */
-  #findReplacedBy(target: UndoTarget): StackedVersion | null | undefined {
+  #findReplacedBy(target: ChangeReference): StackedVersion | null | undefined {
     // The last write is the undo's own.
     const writes = this.#laterWrites?.slice(0, -1) ?? [];
     switch (target.kind) {
@@ -140,15 +145,6 @@ export class ChangedFile {
         return writes.findLast(
           ({ revision }) => revision >= target.first && revision <= target.last,
         )?.replaced;
-      case 'hash': {
-        const own = writes.filter(
-          ({ tag }) => tag !== undefined && hashChangeTag(tag) === target.hash,
-        );
-        // A connection's number stands for a series of guesses, of which the latest is undone first.
-        return (typeof own[0]?.tag === 'number' ? own.at(-1) : own[0])?.replaced;
-      }
-      default:
-        return this.#top?.below;
     }
   }
 }

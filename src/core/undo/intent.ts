@@ -3,47 +3,24 @@ import {
   type ChangePurpose,
   type ChangeReference,
   formatChangeReference,
-  hashChangeTag,
   parseChangeReference,
-  parseIdDigits,
   type WriteSource,
 } from '../../base/index.ts';
 
-/** An id of release 0.6.0 has only a hash of its target's tag, or nothing after `--to`. */
-export type UndoTarget =
-  | ChangeReference
-  | { readonly kind: 'hash'; readonly hash: string }
-  | { readonly kind: 'unknown' };
-
 export type Intent = Pick<ChangePurpose, 'client' | 'action' | 'message'> & {
   /** `null` unless the change is an undo. */
-  readonly target: UndoTarget | null;
+  readonly target: ChangeReference | null;
 };
 
 const ofProgram: Intent = { client: 'program', action: '', message: '', target: null };
 
 export function readIntent(source: WriteSource | undefined): Intent {
-  if (typeof source?.tag !== 'string') return ofProgram;
-  if (source.purpose !== undefined) {
-    const { action, client, message, undoes } = source.purpose;
-    return { client, action, message, target: undoes === '' ? null : parseChangeReference(undoes) };
-  }
-  const { isCommand, isUndo, undoneHash: hash } = parseIdDigits(source.tag);
-  const target: UndoTarget = hash === null ? { kind: 'unknown' } : { kind: 'hash', hash };
-  return {
-    ...ofProgram,
-    client: isCommand ? 'command' : isUndo ? 'web' : 'program',
-    target: isUndo ? target : null,
-  };
+  if (source?.purpose === undefined) return ofProgram;
+  const { action, client, message, undoes } = source.purpose;
+  return { client, action, message, target: undoes === '' ? null : parseChangeReference(undoes) };
 }
 
 /** Returns true if two undos name the same change. */
-export function isSameTarget(a: UndoTarget | null, b: UndoTarget | null): boolean {
-  if (a === null || b === null || a.kind === 'unknown' || b.kind === 'unknown') return false;
-  if (a.kind !== 'hash' && b.kind !== 'hash')
-    return formatChangeReference(a) === formatChangeReference(b);
-  return toHash(a) === toHash(b);
+export function isSameTarget(a: ChangeReference | null, b: ChangeReference | null): boolean {
+  return a !== null && b !== null && formatChangeReference(a) === formatChangeReference(b);
 }
-
-const toHash = (target: UndoTarget): string | null =>
-  target.kind === 'hash' ? target.hash : target.kind === 'id' ? hashChangeTag(target.id) : null;

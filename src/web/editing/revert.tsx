@@ -1,9 +1,4 @@
-import {
-  changeNonceLimit,
-  createChangeNonce,
-  formatChangeId,
-  formatRevisionRange,
-} from '../../base/index.ts';
+import { changeNonceLimit, formatChangeId, formatRevisionRange } from '../../base/index.ts';
 import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
 import {
   beginUndo,
@@ -47,7 +42,7 @@ export async function revert(
     const run = async () => {
       const bodyBase64 = before && btoa(toBinaryString(before));
       if (!(await askPrograms(action, path, [{ path, bodyBase64 }]))) return null;
-      const nonce = createChangeNonce('webRevert', Math.floor(Math.random() * changeNonceLimit));
+      const nonce = Math.floor(Math.random() * changeNonceLimit);
       const last = Math.max(revision, version.revision);
       const change = beginUndo(
         formatChangeId(last, nonce),

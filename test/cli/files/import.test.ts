@@ -482,15 +482,6 @@ describe('doozer export and import', () => {
     expect(await read('/shorter/servers')).toEqual({ '1/host': 'b' });
   });
 
-  it('keeps the ids that an import of release 0.6.0 has marked', async () => {
-    await client().deleteTree('/shorter');
-    client().admin.beginChange({ nonce: 0x7ff8_1234 });
-    await fill('/shorter/servers', { 1: 'ada', 2: 'bob', 7: 'eve' });
-    client().admin.beginChange();
-    expect((await importList([])).errors).toMatch(/may be ids.*--prune/);
-    expect(await read('/shorter/servers')).toEqual({ 1: 'ada', 2: 'bob', 7: 'eve' });
-  });
-
   it('shortens a list that was imported beside existing ids', async () => {
     await client().deleteTree('/shorter');
     await fill('/shorter', { 'users/1': 'ada' });

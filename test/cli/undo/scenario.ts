@@ -1,6 +1,6 @@
 // Runs random commands and undos of several clients on one machine, and predicts the result of each undo.
 import { expect } from 'vitest';
-import { createChangeNonce, formatChangeId } from '../../../src/base/index.ts';
+import { formatChangeId } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
@@ -174,14 +174,9 @@ export class Scenario {
     );
   }
 
-  /** Half of the ids have the digits with which release 0.6.0 undoes the latest change. */
   async #writeWithAnyId() {
     const { prng } = this;
-    const undoes = this.listUndoable().at(-1)?.id;
-    const nonce =
-      undoes && prng.below(2) === 0
-        ? createChangeNonce({ undoes }, prng.below(256))
-        : prng.below(16) * 2 ** 28 + prng.below(2 ** 28);
+    const nonce = prng.below(16) * 2 ** 28 + prng.below(2 ** 28);
     const id = formatChangeId(await this.worker.revision(), nonce);
     const url = `http://${this.node.address}/v1/transaction`;
     return this.#run(`program ${id}`, false, 'program', () =>

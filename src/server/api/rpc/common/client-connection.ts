@@ -6,7 +6,6 @@ import {
   formatChangeId,
   type InternalErrors,
   limits,
-  listImportNonceMin,
   truncateForMessage,
 } from '../../../../base/index.ts';
 import { type Glob, keysDirectory, parsePath } from '../../../../core/paths/index.ts';
@@ -195,7 +194,7 @@ export class ClientConnection {
   createChangeId(): string | null {
     const { behaviourVersion, revision } = this.#deps.node.view();
     if (behaviourVersion < changeTagsVersion) return null;
-    return formatChangeId(revision, this.#deps.random.seed() % listImportNonceMin);
+    return formatChangeId(revision, this.#deps.random.seed() % changeNonceLimit);
   }
 
   get mayManageAccounts(): boolean {

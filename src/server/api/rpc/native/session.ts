@@ -364,7 +364,7 @@ export class NativeSession implements Responder<NativeRequest> {
     const command = toCommand(request, { server: this.client.limits, tree }, this.#deps.random);
     if (command instanceof ClusterError) return this.onError(request, command);
     const { session, seq, ackedBelow } = request;
-    const label = 'changeId' in request ? toLabel(request, this.#deps) : undefined;
+    const label = 'changeId' in request ? toLabel(request) : undefined;
     if (label instanceof ClusterError) return this.onError(request, label);
     const inSession = session === 0 ? undefined : { session, seq, ackedBelow };
     propose(this, request, command, inSession, label);

@@ -1,11 +1,6 @@
 // The routes with which the web view undoes a change. The page then writes through the HTTP API.
 import { hash, randomInt } from 'node:crypto';
-import {
-  changeNonceLimit,
-  createChangeNonce,
-  formatChangeId,
-  limits,
-} from '../../../../base/index.ts';
+import { changeNonceLimit, formatChangeId, limits } from '../../../../base/index.ts';
 import { bodyLength, type Scan } from '../../../../core/tree/index.ts';
 import {
   type Fingerprint,
@@ -52,7 +47,7 @@ function* readUndo({ node, query }: RouteRequest): ResponseScan<ScanResult> {
   const { change, directory, hasFilesElsewhere, mayPredateHistory } = found;
   const { first, last } = change;
   const sender = toSenderKey(first);
-  const nonce = createChangeNonce({ undoes: sender }, randomInt(changeNonceLimit));
+  const nonce = randomInt(changeNonceLimit);
   const summary: UndoSummary = {
     ...(yield* scanPlan({ node, fingerprint }, found)),
     directory,
