@@ -73,7 +73,7 @@ const proposalCost = 2 * kib;
 const connectionCost = 12 * kib;
 /** The resident memory of a TLS connection with a watch. Without TLS it is less than half. */
 const tlsConnectionBytes = 48 * kib;
-/** Release 0.5.0 accepts this many wherever the heap allows it, so only further ones must fit with TLS. */
+/** A node accepts this many wherever the heap allows it, so only further ones must fit with TLS. */
 const baseConnectionCount = 10_000;
 
 /** Divides a node's memory among its consumers. Each share is capped by its entry in `limits`. */

@@ -197,7 +197,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await waitFor('.diff .removed:has-text("swordfish-1")');
     await page.click('#selected > .secret button');
     await waitFor('.body:has-text("swordfish-2")');
-    expect(await (await fetch(`${site.at}/$previews?path=${url}`)).text()).toContain('swordfish-2');
+    expect(await (await fetch(`${site.at}/$previews?reveal&path=${url}`)).text()).toContain(
+      'swordfish-2',
+    );
 
     await page.click('text=Show secrets');
     await waitFor(`${excerpt(url)}:has-text("fish-2@db")`);

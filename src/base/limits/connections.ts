@@ -3,7 +3,7 @@ import { kib, mib } from './units.ts';
 
 export const connectionsLimits = {
   /**
-   * The size of one message in the legacy protocol, and in any protocol up to release 0.3.0. A larger
+   * The size of one message in the legacy protocol. A larger
    * one closes the connection. Only large values under /etcd need the next two.
    */
   frameBytesMax: 8 * mib,

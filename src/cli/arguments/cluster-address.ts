@@ -54,10 +54,7 @@ function readNodeUri(env: Terminal['env']): string | undefined {
   }
 }
 
-/**
- * Returns the cluster URI in full form, because child programs inherit it and older libraries
- * reject a bare address.
- */
+/** Returns the cluster URI in full form, which child programs inherit. */
 export const getUri = (flags: ParsedFlags, terminal: Environment): string =>
   cleanUri(givenUri(flags, terminal) ?? defaultAddress);
 

@@ -32,7 +32,7 @@ export const isAbsolutePath = (text: string): boolean => text.startsWith('/');
 export const slashHint = (text: string): string =>
   text === '' || /^[/*?]/.test(text) ? '' : `: ${missingSlashHint(text)}`;
 
-/** Warns about a path or glob without a leading slash, which is accepted for compatibility. */
+/** Warns about a path or glob without a leading slash, which the original doozer accepts. */
 export function warnIfRelative(
   { printNotice }: Pick<CommandContext, 'printNotice'>,
   text: string,

@@ -75,7 +75,7 @@ ${byHelp}`,
     const glob = isGlob ? path : `${root || '/'}**`;
     const matchesPath = (event: Pick<Event, 'kind' | 'path'>): boolean =>
       event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
-    // Scripts for earlier releases take the last column for the author.
+    // In a pipe, the author is always the last column.
     const hasNotes = isJson || context.terminal.isOutputTty === true;
     const isDocument = !isGlob && formatOfDocument(root) !== null;
     const describe = hasNotes && isDocument ? await readVersionNotes(client, root) : null;

@@ -1,9 +1,5 @@
 import { formatShellCommand } from '../../base/index.ts';
-import {
-  DocumentError,
-  describeAmbiguousKeys,
-  formatOfDocument,
-} from '../../core/documents/index.ts';
+import { DocumentError, formatOfDocument } from '../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { readInput } from '../files/import-input.ts';
 import { readLocalFile } from '../files/input.ts';
@@ -58,11 +54,11 @@ export async function applyFile(
   return updateDocument(context, name, (stored) => ({
     body,
     document,
-    warnings: [
-      describeAmbiguousKeys(document),
+    warnings:
       stored?.document instanceof DocumentError
-        ? `the stored version was invalid (${stored.document.message}), so every setting counts as added`
-        : null,
-    ].filter((warning) => warning !== null),
+        ? [
+            `the stored version was invalid (${stored.document.message}), so every setting counts as added`,
+          ]
+        : [],
   }));
 }

@@ -91,10 +91,10 @@ export function translateMembers(
       'initial-cluster',
       'it lists each member, so remove DOOZERD_SEED_COUNT',
     );
-  // Released versions accept this unless --data-dir is given, so it cannot become an error.
   if (restored && !isSoleMember && t.settings.has('seed'))
-    t.warn(
-      `DOOZERD_SEED replaces the ${members.length} members of the restored snapshot, so each may start a cluster of its own; remove that variable`,
+    throw t.unsupportedFlagError(
+      'data-dir',
+      `DOOZERD_SEED would replace the ${members.length} members of its restored snapshot, so that each could start a cluster of its own; remove that variable`,
     );
   // As in etcd, a new member finds its reservation by its own entry in --initial-cluster.
   const listed =

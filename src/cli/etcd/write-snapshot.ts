@@ -41,7 +41,6 @@ export async function writeSnapshot(
       if (leaseIds.has(kv.lease) === isLeased) yield isLeased ? kv : { ...kv, lease: 0n };
     }
   }
-  // Leases come late, because a leader of release 0.4.0 lets them run during the import.
   await writeKeys(selectKeys(false));
   const longestFirst = snapshot.leases.toSorted((a, b) => b.ttl - a.ttl);
   await forEachConcurrently(longestFirst.values(), leasesInFlightMax, async (lease) => {

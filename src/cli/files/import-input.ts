@@ -37,7 +37,7 @@ export async function readInput(
   };
   const { bytes, format, localFile, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(
-    { sourceName: source, bytes, format: given ?? format, isFormatInferred: given === null },
+    { sourceName: source, bytes, format: given ?? format },
     options,
   );
   for (const one of contents.files.keys()) rejectClusterPath(one);

@@ -39,12 +39,10 @@ export async function withUndo<T>(
   const revision = await client.revision();
   // An undo would not move back the files with a lease.
   const id = moved?.hasLeases ? null : client.admin.getChangeId();
-  // Scripts run the hint of a move as it is, because it was a `mv` in release 0.4.0.
-  const confirmation = moved ? ['--yes'] : [];
   const words =
     id === null
       ? listWordsWithoutId(change, revision)
-      : ['undo', ...addScopes(context, change), ...confirmation, '--change', id];
+      : ['undo', ...addScopes(context, change), '--change', id];
   const command = formatDoozerCommand(context, ...words);
   const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();

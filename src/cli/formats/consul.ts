@@ -43,15 +43,15 @@ export function readConsulExport({ children = [] }: JsonNode, collector: Documen
       `omitted the keys that are not below ${pathPrefix}: ${formatNames(outside)}; import into / to restore them too, or add --nest to put all keys below it`,
     );
   }
-  if (!nestsKeys && !isRestore && pathPrefix !== '/') reportNesting(collector);
+  if (!nestsKeys && !isRestore && pathPrefix !== '/') recordNesting(collector);
   if (hasFlags) warnings.push("Consul's flags are not imported");
   if (collector.files.size === 0)
     collector.likelyMistake = 'is a list without keys, as Consul prints for a mistyped prefix';
 }
 
-/** In 0.3.0, `kv export` wrote relative keys, so a script may expect the prefix to be dropped. */
-function reportNesting(collector: DocumentCollector): void {
-  const { files, pathPrefix, warnings } = collector;
+/** Records the directories that all keys share, so that `import` can refuse to move files into them. */
+function recordNesting(collector: DocumentCollector): void {
+  const { files, pathPrefix } = collector;
   const paths = [...files.keys()];
   const [first = ''] = paths;
   const shared: string[] = [];
@@ -60,11 +60,7 @@ function reportNesting(collector: DocumentCollector): void {
     if (!paths.every((path) => path.startsWith(directory))) break;
     shared.push(directory);
   }
-  if (shared.length === 0) return;
   collector.nestedDirectories = shared;
-  warnings.push(
-    `a Consul export has full keys, so this writes ${first}; add --nest if that is intended, or export with --format json for relative keys`,
-  );
 }
 
 /** Returns true if `paths` can be an export of the directory. The prefix `app` also selects `apple`. */

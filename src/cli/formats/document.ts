@@ -86,13 +86,11 @@ export type Document = {
   readonly sourceName: string;
   readonly bytes: Uint8Array;
   readonly format: FormatName | null;
-  /** True if only the file's name gave the format. */
-  readonly isFormatInferred?: boolean;
 };
 
 /** @throws CliError with the line and the cause of the first mistake, or with all invalid keys. */
 export async function readDocument(
-  { bytes, format: given, isFormatInferred = false, sourceName: source }: Document,
+  { bytes, format: given, sourceName: source }: Document,
   options: DocumentReadOptions,
 ): Promise<Reading> {
   checkMemoryForSplices(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), '\r');
@@ -112,12 +110,6 @@ export async function readDocument(
     );
   }
   const read = (as: FormatName) => parseText(source, text, as, options);
-  if (format === 'properties' && isFormatInferred && !/^[#!]---\s*$/m.test(text))
-    return readByName(source, read, format, detectFormat(firstLine));
-  if (format === 'toml' && isFormatInferred) {
-    const other = formatOfFile(source.replace(/\.toml/gi, '')) ?? detectFormat(firstLine);
-    return readByName(source, read, format, other);
-  }
   const collector = await (given === null ? readUnnamed(source, text, read, format) : read(format));
   const ambiguous = given === null && collector.format === 'env' ? text.search(propertiesLine) : -1;
   if (ambiguous >= 0) {
@@ -161,44 +153,9 @@ const listDifferences = (own: Reading, other: Reading): string[] =>
     return body === undefined || otherBody === undefined || Buffer.compare(body, otherBody) !== 0;
   });
 
-const titles = { properties: 'Java properties file', toml: 'TOML file' };
-
 /**
- * Reads a file named `.properties` or `.toml`, which may be in the `other` format, as releases
- * 0.3.0 and 0.6.0 assumed. The name's format wins if both are valid.
- */
-async function readByName(
-  source: string,
-  read: Reader,
-  format: keyof typeof titles,
-  other: FormatName,
-): Promise<Reading> {
-  const own = await attempt(read, format);
-  // The result must not depend on the size of the heap.
-  if (own instanceof MemoryError) throw own;
-  const advice = `choose with --format ${format} or --format ${other}`;
-  if (own instanceof CliError) {
-    const alternative = await attempt(read, other);
-    if (alternative instanceof CliError) throw own;
-    const line = /, (line \d+): /.exec(own.message)?.[1];
-    alternative.warnings.push(
-      `${source} is not a valid ${titles[format]}${line ? ` (${line})` : ''}, so it was read as ${other}; ${advice}`,
-    );
-    return alternative;
-  }
-  const alternative = await attempt(read, other);
-  const differing = alternative instanceof CliError ? [] : listDifferences(own, alternative);
-  if (differing.length > 0) {
-    own.warnings.push(
-      `${source} was read as a ${titles[format]}, and as ${other} it gives another result for ${formatNames(differing)}; ${advice}`,
-    );
-  }
-  return own;
-}
-
-/**
- * Reads an input whose first line suggests `format`. TOML starts like JSON or `.env`, on which
- * scripts rely, so it is chosen only if that reading fails.
+ * Reads an input whose first line suggests `format`. TOML starts like JSON or `.env`, so it is
+ * chosen only if that reading fails.
  */
 async function readUnnamed(
   source: string,

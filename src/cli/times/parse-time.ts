@@ -35,7 +35,7 @@ export function parseTime(given: string, nowMs: number): ParsedTime {
   return unixMs === null ? parseDateAndTime(text, nowMs) : { unixMs, warning: null };
 }
 
-/** Releases up to 0.4.0 accept a timestamp that a change of the clocks makes ambiguous, so it only gets a warning. */
+/** Warns about a timestamp that a change of the clocks makes ambiguous. */
 function checkTimestamp({ localFields, unixMs }: ParsedTimestamp, text: string): ParsedTime {
   if (localFields === null) return { unixMs, warning: null };
   const { instants, isSkipped } = findInstants(localFields, localZone);

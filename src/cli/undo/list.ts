@@ -136,9 +136,8 @@ function withoutRepeats(changes: readonly LoggedChange[]): LoggedChange[] {
 }
 
 /**
- * Scripts for release 0.4.0 expect a range in `change`, and the event `del` for every deletion. A change
- * that also writes therefore has another line for its deletions. It comes first and has `deleted: 0`,
- * because scripts for 0.5.0 take the last line for the last change, and select or add up by `deleted`.
+ * A change that both writes and deletes has another line first, whose range selects only its deletions.
+ * That line has `deleted: 0`, so that the values of `deleted` add up.
  */
 function toJsonLines(change: LoggedChange): string {
   const { deletedCount, deletions, writtenCount } = change;
@@ -149,7 +148,7 @@ function toJsonLines(change: LoggedChange): string {
     path: formatPlace(span, fileCount),
     ...writtenByField(span.first.by),
     id: formatChangeName(change),
-    // Unlike in the table, a single transaction counts too, as in release 0.5.0.
+    // Unlike in the table, a single transaction counts too.
     guess: change.id === null,
     deleted: deletedCount,
     client: change.client,

@@ -38,7 +38,6 @@ export async function printPlan(
   plan: CommandPlan,
   isDryRun: boolean,
 ): Promise<void> {
-  const isTty = terminal.isOutputTty === true;
   const shownMax = isDryRun || isJson ? Number.POSITIVE_INFINITY : preview.fileCount;
   const formatRest = (count: number, what: string): string =>
     count > shownMax ? `... and ${count - shownMax} more ${what}; --dry-run shows all\n` : '';
@@ -46,7 +45,7 @@ export async function printPlan(
     for (const action of actions) {
       const changes = plan.changes.filter((change) => describeAction(change) === action);
       for (const change of changes.slice(0, shownMax))
-        yield await formatChange(plan, change, { isDryRun, isJson, isTty });
+        yield await formatChange(plan, change, { isDryRun, isJson });
       yield formatRest(changes.length, `to ${action}`);
     }
     for (const [reason, what] of shortenedSkips) {
@@ -65,7 +64,7 @@ export async function printPlan(
 async function formatChange(
   { bodies }: CommandPlan,
   change: PlannedChange,
-  { isDryRun, isJson, isTty }: Readonly<Record<'isDryRun' | 'isJson' | 'isTty', boolean>>,
+  { isDryRun, isJson }: Readonly<Record<'isDryRun' | 'isJson', boolean>>,
 ): Promise<string> {
   const { current, past, path } = change;
   const action = describeAction(change);
@@ -79,8 +78,7 @@ async function formatChange(
       ...(before && bytesField('previous', before)),
       ...(after && bytesField('body', after)),
     });
-  // Scripts for earlier releases read the changed lines.
-  const differences = isTty ? await compareDocuments(path, before, after) : null;
+  const differences = await compareDocuments(path, before, after);
   const settings = formatDifferences(differences ?? []);
   const lines =
     settings.length > 0 ? settings : await diffBodies(...maskBodies(path, before, after));

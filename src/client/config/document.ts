@@ -4,7 +4,6 @@ import {
   DocumentError,
   type DocumentFormat,
   decodeDocument,
-  describeAmbiguousKeys,
   findSecretSettings,
   formatSettingName,
   type Mapping,
@@ -54,13 +53,10 @@ export async function validateDocument<Value>(
   stored: StoredDocument,
   parser: DocumentParser,
   yieldTurn: NextTurn,
-  onWarning: (message: string) => void,
 ): Promise<Value> {
-  const { body, format, path } = stored;
+  const { body, path } = stored;
   const nextTurn = body.length > singleTurnBytesMax ? yieldTurn : () => Promise.resolve();
   const parsed = await parser.parse(stored, nextTurn);
-  const warning = format === 'yaml' ? describeAmbiguousKeys(parsed) : null;
-  if (warning !== null) onWarning(`In ${path}, ${warning}`);
   // A schema may change its input.
   const document = copySettings(parsed) as object;
   await nextTurn();

@@ -65,13 +65,7 @@ export class ConfigSource<Value> {
     const [path, format, { isFile, nextTurn }] = [this.#path, this.#format, this.#deps];
     const body = this.findDocument(files)?.body;
     if (format !== null && body !== undefined)
-      return validateDocument(
-        this.#schema,
-        { path, body, format },
-        this.#parser,
-        nextTurn,
-        onWarning,
-      );
+      return validateDocument(this.#schema, { path, body, format }, this.#parser, nextTurn);
     if (files.length === 0 && wasDocument)
       throw this.#reject('the document was deleted, or is no longer readable');
     if (files.length === 0 && format !== null) return this.#parseMissingDocument(onWarning);

@@ -12,7 +12,7 @@ export {
 } from './differences.ts';
 export { decodeDocument, documentEndings, formatOfDocument, parseDocument } from './document.ts';
 export { DocumentError } from './document-error.ts';
-export { describeAmbiguousKeys, getKeyNote } from './key-notes.ts';
+export { getKeyNote } from './key-notes.ts';
 export { findSecretSettings, maskMessages } from './secret-settings.ts';
 export {
   copySettings,

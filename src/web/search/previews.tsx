@@ -59,7 +59,7 @@ export class Previews {
   /** Returns the number of files that one request has covered. */
   async #loadFirst(wanted: [string, number][]): Promise<number> {
     const cache = this.#cacheByPath;
-    let query = this.#isMasked ? '&mask' : '';
+    let query = this.#isMasked ? '' : '&reveal';
     for (const [path] of wanted)
       if (query.length < queryLengthMax) query += `&path=${path.replaceAll('+', '%2B')}`;
     const { previews, answeredCount } = await getJson<PreviewPage>(`/$previews?${query.slice(1)}`);

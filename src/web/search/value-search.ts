@@ -23,7 +23,7 @@ export class ValueSearch {
 
   constructor({ isMasked, ...query }: ValueQuery, onChanged: () => void) {
     this.#query = new URLSearchParams(query);
-    if (isMasked) this.#query.set('mask', '');
+    if (!isMasked) this.#query.set('reveal', '');
     this.#onChanged = onChanged;
     void this.#runRound();
   }

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { toStandardJsonSchema } from '@valibot/to-json-schema';
 import { type } from 'arktype';
 import * as v from 'valibot';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { libraries } from '../../client/config/libraries.ts';
 import { until } from '../../support/until.ts';
@@ -221,7 +221,7 @@ test('undo, history and import show what changes, but no secret', async () => {
   );
   expect(plan).toContain('+   port: 5432');
   const piped = (await run(`undo /hidden/shop.yaml --to ${first} --dry-run`)).output;
-  expect(piped).toContain('revert /hidden/shop.yaml\n  @ line 1\n');
+  expect(piped).toContain('revert /hidden/shop.yaml\n  - db.port: 6432\n');
   expect((await run('history /hidden/shop.yaml')).output).not.toContain('db.port');
   const skipped = (await run(`undo /hidden --change ${third} --dry-run`)).output;
   expect(skipped).toContain('now: "(hidden)"');
@@ -250,11 +250,11 @@ test('undo, history and import show what changes, but no secret', async () => {
 });
 
 test('the changed lines of undo hide a secret at its YAML anchor', async () => {
-  const text = (port: number) => `shared: &pw hunter2\nport: ${port}\npassword: *pw # shared\n`;
+  const text = (note: number) => `shared: &pw hunter2\n# note ${note}\npassword: *pw # shared\n`;
   const first = await client().set('/anchor.yaml', text(1));
   await client().set('/anchor.yaml', text(2));
   const { output } = await run(`undo /anchor.yaml --to ${first} --dry-run`);
-  expect(output).toContain('shared: &pw (hidden)\n  - port: 2');
+  expect(output).toContain('shared: &pw (hidden)\n  - # note 2');
 });
 
 test('a YAML key keeps its spelling, although it looks like a number', async () => {
@@ -274,13 +274,9 @@ test('a YAML key that programs look up by value keeps that name', async () => {
   expect(value).toEqual({ 200: 'a', true: 'b', 31: 'z', 15: 'd', Infinity: 'e', 1.5: 'f' });
 });
 
-test('a YAML key with two readings causes one warning, and is found by either', async () => {
+test('a YAML key with two readings is found by either', async () => {
   const text = 'base: &b {09: 1}\nworkers: {<<: *b}\nvat: {19.0: a, "07": b, 8: c}\nv: {1.10: d}\n';
-  const readings = 'base.09 is read as "09", not "9"; vat["19.0"] is read as "19.0", not "19"; v[';
-  expect((await run('config apply /two.yaml', text)).errors.split(readings)).toHaveLength(2);
-  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => emitWarning.mockRestore());
-  await follow('/two.yaml', z.any());
+  await run('config apply /two.yaml', text);
   for (const name of ['workers.9', 'workers[9]', 'workers["9"]', 'workers.09'])
     expect((await run(`config get /two.yaml ${name}`)).output).toBe('1\n');
   expect((await run('config get /two.yaml vat.7')).status).toBe(1);
@@ -292,10 +288,6 @@ test('a YAML key with two readings causes one warning, and is found by either', 
     vat: { '19.0': 'x', '07': 'b', 8: 'c' },
     v: { '1.10': 'd', 1.1: 'y' },
   });
-  expect((await run('config apply /two.yaml', '"09": 1\n0x1F: 2')).errors).not.toContain(
-    'unquoted',
-  );
-  expect(emitWarning.mock.calls).toEqual([[expect.stringContaining(readings), 'DoozerWarning']]);
 });
 
 const zodDb = z.object({ db: z.object({ a: z.number() }) });

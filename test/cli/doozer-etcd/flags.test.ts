@@ -158,7 +158,7 @@ test('accepts DOOZERD_SEED_COUNT only with DOOZERD_SEED, for which a waiting nod
   expect(options).toMatchObject({ seeds: ['127.0.0.1:2390'], seedCount: 1 });
 });
 
-test('warns of DOOZERD_SEED beside restored members, and rejects a count there', () => {
+test('rejects DOOZERD_SEED and its count beside restored members', () => {
   const restoredPeerUrls = [['http://127.0.0.1:2380'], ['http://b:2380']];
   const translate = (...names: string[]) => {
     const warnings = [];
@@ -168,7 +168,7 @@ test('warns of DOOZERD_SEED beside restored members, and rejects a count there',
     return warnings;
   };
   expect(translate()).toEqual([]);
-  expect(translate('seed')).toEqual([expect.stringContaining('replaces the 2 members')]);
+  expect(() => translate('seed')).toThrow('would replace the 2 members');
   expect(() => translate('seed', 'seed-count')).toThrow('remove DOOZERD_SEED_COUNT');
 });
 

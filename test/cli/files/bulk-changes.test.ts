@@ -303,7 +303,7 @@ it.each(['mv /from/ /to', 'mv --yes /from/ /to'])('moves a directory with "%s"',
   expect(await run(line)).toMatchObject({
     status: 0,
     errors: expect.stringMatching(
-      /^doozer: to undo this, run: doozer undo \/from \/to --yes --change \S+\n$/,
+      /^doozer: to undo this, run: doozer undo \/from \/to --change \S+\n$/,
     ),
   });
   expect([await read('/from'), await read('/to')]).toEqual([{}, { a: '1' }]);

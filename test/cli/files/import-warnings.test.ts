@@ -164,15 +164,7 @@ describe('TOML', () => {
   });
 
   it.each([
-    [
-      name,
-      'A=1\nB=two',
-      { A: '1', B: 'two' },
-      'not a valid TOML file (line 2), so it was read as env',
-    ],
-    [name, 'a: 1', { a: '1' }, 'so it was read as yaml'],
-    ['a.yaml.toml', 'a=b: 1', { 'a=b': '1' }, 'so it was read as yaml'],
-    [name, 'a = [1]\nb = 2', { 'a/0': '1', b: '2' }, 'as env it gives another result for /t'],
+    [name, 'a = [1]\nb = 2', { 'a/0': '1', b: '2' }, null],
     [name, 'a = "x"', { a: 'x' }, null],
     ['', 'a = [1]', { a: '[1]' }, 'choose with --format toml or --format env'],
     ['', 'A=[1]', { A: '[1]' }, null],
@@ -184,7 +176,7 @@ describe('TOML', () => {
     expect(result.warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)]);
   });
 
-  it('has no other reading with --format toml', async () => {
-    expect((await importText('A=two', { name, flags: ['--format', 'toml'] })).status).toBe(2);
+  it('rejects a .toml file that is not TOML', async () => {
+    expect((await importText('A=two', { name })).status).toBe(2);
   });
 });

@@ -67,23 +67,6 @@ describe('reading a document', () => {
   });
 
   it.each([
-    ['A=1\nB="two"\nC=3 # note\nD__E=4', '"two"', 'another result for /B, /C, /D/E;'],
-    ['A=1\nexport B=2', undefined, 'another result for /B;'],
-    ['B: "two"', '"two"', 'as yaml it gives another result for /B;'],
-    ['export A=1\nexport B=2', '2', 'so it was read as env'],
-    ['B=C:\\users', 'C:\\users', 'so it was read as env'],
-    ['a.b=1\nB = two', 'two', null],
-    ['! note\nB="two"', '"two"', null],
-  ])('warns if the .properties file %j has two readings', async (text, value, warning) => {
-    const { files, warnings } = await readDocument(
-      { sourceName: 'f', bytes: Buffer.from(text), format: 'properties', isFormatInferred: true },
-      { pathPrefix: '/' },
-    );
-    expect(files.get('/B')).toEqual(value && new TextEncoder().encode(value));
-    expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)]);
-  });
-
-  it.each([
     ['yaml', '---\na: 1\n---\n# none\n---\na: 2\n---\n'],
     ['properties', 'a=1\n#---\na=2\n#---\n'],
   ] as const)('selects one of several %s documents', async (format, text) => {

@@ -625,7 +625,7 @@ describe('on a real cluster', () => {
     expect(found).toMatchObject({ cluster: 'test', leader: led.leader, verdict: 'healthy' });
     expect(found.members.map(({ slot }: { slot: string }) => slot)).toEqual(['0', '1', '2']);
     expect((await run('status')).output).toMatch(
-      /^cluster test is healthy\n\nwrites +are committed, .*\nmay be lost +1 of 3 voters/,
+      /^cluster test is healthy\n\nwrites +are committed, .*\ncan fail +1 of 3 voters/,
     );
 
     // Demoting the leader transfers its leadership first.

@@ -88,8 +88,8 @@ test('status keeps its titles and tables for scripts, and simplifies them on a t
   await until(async () => (await print(false)).includes('DISK OF'), 'the directory to be measured');
   expect(await print(true, '--all')).toContain('DISK OF');
   expect(await print(true)).not.toContain('DISK OF');
-  expect(await print(false)).toContain('\nmay be lost  none now');
-  expect(await print(true)).toContain('\ncan fail     none now');
+  for (const isOutputTty of [false, true])
+    expect(await print(isOutputTty)).toMatch(/\ncan fail +none now/);
 });
 
 describe('a node with other settings', () => {

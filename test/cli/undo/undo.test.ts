@@ -212,11 +212,11 @@ describe('changes', () => {
     expect(await read(dir)).toEqual({ 'a/x': '1' });
   });
 
-  it('prints a hint for a move that needs no confirmation, also for files with a lease @slow', async () => {
+  it('prints a hint that reverses a move, also for files with a lease @slow', async () => {
     await fill(dir, { 'a/x': '1' });
     const moveAndReturn = async () => {
       const { errors } = await run(`mv ${dir}/a ${dir}/b`);
-      expect((await run(/run: doozer (.*)/.exec(errors)[1])).status).toBe(0);
+      expect((await run(`${/run: doozer (.*)/.exec(errors)[1]} --yes`)).status).toBe(0);
     };
     await moveAndReturn();
     expect(await read(dir)).toEqual({ 'a/x': '1' });

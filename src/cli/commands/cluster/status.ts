@@ -75,7 +75,7 @@ With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommit
       : nodes;
     const isTerminal = context.terminal.isOutputTty === true;
     const showsDirectories = !isTerminal || context.flags.all || found.members.some(hasDiskConcern);
-    await context.print(formatStatus(found, { isTerminal, showsDirectories }), found);
+    await context.print(formatStatus(found, showsDirectories), found);
     return exitStatuses[found.verdict];
   },
 });
@@ -96,19 +96,12 @@ const hasDiskConcern = ({ alarms, directoryUsage }: MemberStatus): boolean =>
   (directoryUsage?.leftoverBytes ?? 0) > 0 ||
   alarms.some(({ name }) => /^disk-(?:quota-)?(?:low|full)$/.test(name));
 
-function formatStatus(
-  status: ClusterStatus,
-  {
-    isTerminal,
-    showsDirectories,
-  }: { readonly isTerminal: boolean; readonly showsDirectories: boolean },
-): string {
+function formatStatus(status: ClusterStatus, showsDirectories: boolean): string {
   const verdict =
     status.why.length === 0 ? status.verdict : `${status.verdict}: ${status.why.join('; ')}`;
   const rows: [string, string][] = [
     ['writes', formatWrites(status)],
-    // Scripts search for the earlier title, which a person may take for a loss of data.
-    [isTerminal ? 'can fail' : 'may be lost', formatFailureTolerance(status, isTerminal)],
+    ['can fail', formatFailureTolerance(status)],
     ...formatMirror(status),
     ...formatOptionalSecurity(status.optionalSecurity),
     ...status.oldSecrets.map((one): [string, string] => ['old secret', formatOldSecret(one)]),
@@ -187,12 +180,11 @@ function formatDirectories(members: readonly MemberStatus[]): string {
   const rows = members.flatMap(({ address, directoryUsage: usage }) =>
     usage ? [[...parts.map((part) => formatByteSize(usage[`${part}Bytes`])), address]] : [],
   );
-  // The address is last, because scripts take a line that starts with it for the table of machines.
+  // The address is last, so that only the table of machines has lines that start with it.
   const header = [...parts.map((part) => part.toUpperCase()), 'DISK OF'];
   return rows.length === 0 ? '' : `\n${formatTable([header, ...rows])}`;
 }
 
-/** Printed last, where scripts expect it. */
 function formatQuotas({ disk, memory }: ClusterStatus): string {
   return memory === null ? '' : `\n${formatQuota('disk', disk)}${formatQuota('memory', memory)}`;
 }
@@ -232,13 +224,13 @@ function formatWrites(status: ClusterStatus): string {
   return `are committed, the last one ${since} ago`;
 }
 
-function formatFailureTolerance(status: ClusterStatus, isTerminal: boolean): string {
+function formatFailureTolerance(status: ClusterStatus): string {
   const { writes, failureTolerance: count, members } = status;
   const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
   if (status.isLeaderHidden) return unknownWithoutLeader;
   if (!writes && !isOnlyFull(status)) return 'none: the cluster is already unavailable';
   if (count === 0) return 'none now: writes stop if another voter fails';
-  return `${count} of ${voters} voters${isTerminal ? ', and writes would continue' : ''}`;
+  return `${count} of ${voters} voters, and writes would continue`;
 }
 
 function formatLeader(status: ClusterStatus): string {

@@ -85,11 +85,33 @@ test("a search masks a secret variable in Kubernetes' protobuf", () => {
   expect(searchBody(body, 'port', '/pod').after).toContain('80');
 });
 
+test.each(['/$previews', '/$search'])(
+  '%s masks a likely secret unless asked to reveal it',
+  (route) => {
+    const { node } = new LiveViewFixture();
+    node.set('/v/a', 'token=hunter2');
+    const read = (more: string): string => {
+      const query = new URLSearchParams(`text=token&filter=/v/*&path=/v/a${more}`);
+      const finish = (scan) => {
+        let step = scan.next();
+        while (!step.done) step = scan.next();
+        return step.value;
+      };
+      const found = finish(
+        bulkRoutes.get(route).scan({ node, query, findEtcdRevision: () => null }),
+      );
+      return finish(found.renderReadable(found.files.map(({ body }) => body)));
+    };
+    expect(read('')).not.toContain('hunter2');
+    expect(read('&reveal')).toContain('hunter2');
+  },
+);
+
 test.each(['/$previews', '/$search'])('%s can pause after masking each value', (route) => {
   const { node } = new LiveViewFixture();
   const paths = ['/v/a', '/v/b', '/v/c'];
   for (const path of paths) node.set(path, 'token=x');
-  const query = new URLSearchParams(`mask&text=token&filter=/v/*&path=${paths.join('&path=')}`);
+  const query = new URLSearchParams(`text=token&filter=/v/*&path=${paths.join('&path=')}`);
   const scan = bulkRoutes.get(route).scan({ node, query, findEtcdRevision: () => null });
   let step = scan.next();
   while (!step.done) step = scan.next();

@@ -1,6 +1,5 @@
 import { isVoter, toEtcdClusterVersion } from '../../../../base/index.ts';
 import { firstObstacle, formatObstacle, type Obstacle } from '../../../../core/health/index.ts';
-import { nodeFile } from '../../../../core/paths/index.ts';
 import { type HttpRequestHead, sendText, type TextResponse } from '../../../../io/system/index.ts';
 import { parseTarget } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
@@ -111,13 +110,7 @@ export class Probes {
       const reason = findFirstFailure(results) ?? '';
       const isHealthy = reason === '';
       this.healthCounts[isHealthy ? 'successes' : 'failures'] += 1;
-      // Scripts compare the whole body. That of 0.3.0 has no empty reason, and that of etcd has one.
-      const hasReason =
-        !isHealthy || this.#node.view().files.has(nodeFile(this.#node.id, 'etcd-name'));
-      sendJson(response, isHealthy ? 200 : 503, {
-        health: String(isHealthy),
-        ...(hasReason && { reason }),
-      });
+      sendJson(response, isHealthy ? 200 : 503, { health: String(isHealthy), reason });
     });
   }
 

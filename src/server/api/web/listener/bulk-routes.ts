@@ -78,8 +78,7 @@ function* scanPreviews(
   bodies: readonly (Uint8Array | null)[],
   toExcerpt: (body: Uint8Array | null, maskAs: Path | undefined) => Excerpt | null,
 ): Scan<FilePreview[]> {
-  // Scripts get the values of likely secrets, as in earlier releases.
-  const isMasked = request.query.has('mask');
+  const isMasked = !request.query.has('reveal');
   const previews: FilePreview[] = [];
   for (const [i, { path, file }] of entries.entries()) {
     const excerpt = toExcerpt(bodies[i] ?? null, isMasked ? path : undefined);

@@ -46,7 +46,7 @@ describe('a node without TLS', () => {
   test('reports its version and health as etcd does', async () => {
     expect(await Promise.all(['/version', '/health', '/livez', '/readyz'].map(get))).toEqual([
       '{"etcdserver":"3.6.0","etcdcluster":"3.6.0","storage":"3.6.0"}',
-      '{"health":"true"}',
+      '{"health":"true","reason":""}',
       'ok\n',
       'ok\n',
     ]);

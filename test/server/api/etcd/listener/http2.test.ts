@@ -46,7 +46,7 @@ test('a node is in its own member list as soon as it serves', async () => {
 });
 
 test.each([
-  ['GET /health', '200 {"health":"true"}'],
+  ['GET /health', '200 {"health":"true","reason":""}'],
   ['HEAD /health', '200 '],
   ['GET /livez?verbose', '200 [+]serializable_read ok\nok\n'],
   [
