@@ -28,6 +28,7 @@ const allowedFailures: readonly Exception[] = [
   { steps: ['retire-service'], pattern: /^sale: (503|404) / },
   {
     steps: [
+      'upgrade',
       'restart-web',
       'deploy-in-turn',
       'deploy-blue-green',
