@@ -99,7 +99,7 @@ async function setUp(
   const { tookMs } = await waitForVoters(site, [1, 2, 3]);
   reporter.result(`three servers were healthy after ${tookMs} ms`);
   const output = await site.run('operator', readCommands(firstCluster, 'doozer access add'));
-  expect(output.includes('may be lost  1 of 3 voters'), 'the status is as the manual says');
+  expect(output.includes('can fail     1 of 3 voters'), 'the status is as the manual says');
   const [applicationUri = ''] = /^doozers:\S+$/m.exec(output) ?? [];
   expect(applicationUri !== '', '"access add" prints a URI');
   const health = readCommands('etcd/replace-etcd.md', 'etcdctl --endpoints');

@@ -4,6 +4,7 @@
 // The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
 export { adviseOnMismatch, isMismatch } from './advice/mismatch.ts';
+export { tooOldAdvice } from './advice/releases.ts';
 export { getAdvice } from './advice/select.ts';
 export type { Advice, ServerProgram } from './advice/types.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';

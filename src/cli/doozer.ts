@@ -189,10 +189,6 @@ async function withClient(
     connect: async (signal = terminal.interrupted, where = flags) => {
       if (client !== null) return client;
       client = await open(caller, where, terminal, signal);
-      if (caller.change.message !== '' && !client.admin.recordsPurposes())
-        context.printNotice(
-          'doozer: warning: this cluster does not record --message until "doozer finish-upgrade" is run',
-        );
       return client;
     },
     connectOptions: async () => ({

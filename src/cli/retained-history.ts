@@ -47,7 +47,7 @@ export async function readHistory(
       busyGaps.set(gap.path, { ...gap, first });
     }
     missingWrites.push(...(page.busy?.writes ?? []));
-    const boundary = page.completeAfter ?? 0;
+    const boundary = page.completeAfter;
     if (boundary > page.after) completeAfter = Math.max(completeAfter, boundary);
     if (unit === 'oldest') completeAfter = Math.max(completeAfter, page.after);
     return page;
@@ -174,12 +174,7 @@ export async function reachesBackTo(client: Client, revision: number): Promise<b
     allowsGaps: true,
     allowsBusyGaps: true,
   } as const;
-  try {
-    return (await client.admin.history(query)).after <= revision;
-  } catch (error) {
-    if (isTooOld(error)) return false;
-    throw error;
-  }
+  return (await client.admin.history(query)).after <= revision;
 }
 
 /** Yields the changes before revision `end` that only the history with gaps has. */
@@ -188,19 +183,12 @@ export async function* readChangesBefore(
   glob: string,
   end: number,
 ): AsyncGenerator<PastChange> {
-  try {
-    const { after, changes, getCompleteAfter } = await readHistory(client, glob, null, false, {
-      allowsGaps: true,
-    });
-    if (getCompleteAfter() === after) return;
-    for await (const change of changes) {
-      if (change.revision >= end) return;
-      yield change;
-    }
-  } catch (error) {
-    if (!isTooOld(error)) throw error;
+  const { after, changes, getCompleteAfter } = await readHistory(client, glob, null, false, {
+    allowsGaps: true,
+  });
+  if (getCompleteAfter() === after) return;
+  for await (const change of changes) {
+    if (change.revision >= end) return;
+    yield change;
   }
 }
-
-const isTooOld = (error: unknown): boolean =>
-  error instanceof ClusterError && error.code === 'ERR_UNKNOWN_VERB';

@@ -80,8 +80,7 @@ export class Admin {
   /**
    * Lists the connections of other clients to the connected node.
    *
-   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too
-   * old.
+   * @throws ERR_ACCESS_DENIED without the read-write secret.
    */
   async connections(options: CallOptions = {}): Promise<readonly ConnectionReport[]> {
     const action = 'Cannot list connections';
@@ -122,7 +121,7 @@ export class Admin {
    * Checks whether the programs on all nodes accept a configuration, as `doozer config` does. An offer needs
    * permission to write its files. Nodes set `hopsLeft` when they pass a query on.
    *
-   * @throws ERR_ACCESS_DENIED; ERR_TOO_LARGE beyond the limits of a transaction; ERR_UNKNOWN_VERB if the node is too old.
+   * @throws ERR_ACCESS_DENIED; ERR_TOO_LARGE beyond the limits of a transaction.
    */
   async surveyConfig(
     query: ConfigQuery & { readonly hopsLeft?: number },
@@ -152,7 +151,7 @@ export class Admin {
    * Lists the leases and sessions that this client may see, oldest first. They are read in pages, to each of which
    * `timeoutMs` applies, so a lease that is granted or ends meanwhile may or may not be listed.
    *
-   * @throws ERR_ACCESS_DENIED without read permission; ERR_UNKNOWN_VERB if the node is too old.
+   * @throws ERR_ACCESS_DENIED without read permission.
    */
   async leases(options: CallOptions = {}): Promise<readonly LeaseEntry[]> {
     const callOptions = captureOptions(options, callRules);
@@ -172,7 +171,7 @@ export class Admin {
    * walk order. A directory includes all readable files below it. The result is empty if `path` does not exist. It is
    * read in pages, like that of `leases`.
    *
-   * @throws ERR_BAD_PATH; ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
+   * @throws ERR_BAD_PATH; ERR_ACCESS_DENIED.
    */
   async usage(
     path: string,
@@ -195,7 +194,7 @@ export class Admin {
    * Returns the quotas of directories with their usage, sorted by path. It omits a directory unless the client may read
    * everything in it.
    *
-   * @throws ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
+   * @throws ERR_ACCESS_DENIED.
    */
   async quotas(options: CallOptions = {}): Promise<readonly QuotaEntry[]> {
     return (await this.#send('Cannot list the quotas', { kind: 'quotas' }, options)).quotas;
@@ -206,7 +205,7 @@ export class Admin {
    * starts after the revision `through`. A page may be empty although more changes follow. Used by `doozer undo`.
    *
    * @throws ERR_COMPACTED if the history starts later; ERR_BAD_ARGUMENT for a future revision; ERR_BAD_GLOB;
-   * ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
+   * ERR_ACCESS_DENIED.
    */
   async history(query: HistoryQuery, options: CallOptions = {}): Promise<HistoryPage> {
     // The protocol cannot omit `allowsGaps` if a later field follows.
@@ -221,8 +220,8 @@ export class Admin {
       after,
       through,
       changes,
-      ...(completeAfter !== undefined && { completeAfter }),
-      ...(reader && { reader }),
+      completeAfter,
+      reader,
       ...(busy && { busy }),
     };
   }
@@ -239,14 +238,14 @@ export class Admin {
     this.#requests.beginChange(purpose === undefined ? undefined : completePurpose(purpose));
   }
 
-  /** Returns true once the client has connected to a cluster with behaviour version 8 or later. */
+  /** Returns true once the client has connected. Every cluster records the purposes of changes. */
   recordsPurposes(): boolean {
-    return this.#requests.recordsPurposes;
+    return this.#requests.deps.connections.hasConnected;
   }
 
   /**
    * Returns the id for `doozer undo --change`. It is `null` before `beginChange`, and until the
-   * client has connected to a cluster with behaviour version 6 or later.
+   * client has connected.
    */
   getChangeId(): string | null {
     return this.#requests.getChangeId();
@@ -255,7 +254,7 @@ export class Admin {
   /**
    * Returns one page of the damaged values of which the connected node has found no copy. Used by `doozer lost-keys`.
    *
-   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too old.
+   * @throws ERR_ACCESS_DENIED without the read-write secret.
    */
   async lostValues(query: LostValuesQuery, options: CallOptions = {}): Promise<LostValuesPage> {
     const request = { ...query, kind: 'lostValues' } as const;
@@ -282,8 +281,7 @@ export class Admin {
    * Switches the cluster to the latest behaviour version, once all nodes run the new release. Until
    * then, you can still roll back to the previous release. The call is idempotent.
    *
-   * @throws ERR_MEMBERSHIP_REFUSED with the nodes that block the upgrade; ERR_UNKNOWN_VERB if the
-   * node is too old.
+   * @throws ERR_MEMBERSHIP_REFUSED with the nodes that block the upgrade.
    */
   async finishUpgrade(options: CallOptions = {}): Promise<void> {
     await this.#requestMembers('Cannot finish the upgrade', { kind: 'finishUpgrade' }, options);
@@ -293,8 +291,7 @@ export class Admin {
    * Reports whether the connected node belongs to a cluster, or is empty and waiting to bootstrap
    * one with other nodes. The node needs no leader to respond.
    *
-   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too
-   * old.
+   * @throws ERR_ACCESS_DENIED without the read-write secret.
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
@@ -355,8 +352,7 @@ export class Admin {
    * there are none yet, waits up to `waitMs` for them. Use it to copy the log outside the cluster;
    * see docs/reference/log-feed.md.
    *
-   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_CONDEMNED; ERR_UNKNOWN_VERB if the
-   * node is too old.
+   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_CONDEMNED.
    */
   async entries(after: LogPlace, options: EntriesOptions = {}): Promise<LogEntries> {
     const { epochId, index, term } = after;
@@ -394,8 +390,7 @@ export class Admin {
    * Forwards an encoded command that a replica received, and returns the cluster's encoded
    * response. Used by replicas.
    *
-   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER, ERR_OUTCOME_UNKNOWN; ERR_UNKNOWN_VERB if the node is
-   * too old.
+   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER, ERR_OUTCOME_UNKNOWN.
    */
   async relay(command: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const request = { kind: 'relay', command: copyBody(command) } as const;
@@ -406,7 +401,7 @@ export class Admin {
   /**
    * Returns a log index that includes every write acknowledged before the call. Used by replicas.
    *
-   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER; ERR_UNKNOWN_VERB if the node is too old.
+   * @throws ERR_ACCESS_DENIED, ERR_NO_LEADER.
    */
   async barrier(options: CallOptions = {}): Promise<number> {
     return (await this.#send('', { kind: 'barrier' }, options)).index;

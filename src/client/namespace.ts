@@ -472,8 +472,7 @@ export class Namespace {
    * Grants a lease that lasts `lengthMs` (1,000 to 86,400,000) after each keep-alive. Unless `keep`
    * is false, the client sends keep-alives automatically and revokes the lease when it closes.
    *
-   * @throws ERR_OVERLOADED if the cluster has reached its lease limit; ERR_UNKNOWN_VERB if it does
-   * not support leases.
+   * @throws ERR_OVERLOADED if the cluster has reached its lease limit.
    */
   async grant(lengthMs: number, options: GrantOptions = {}): Promise<Lease & Releasable> {
     return this.#leases.grant(lengthMs, captureOptions(options, grantRules));

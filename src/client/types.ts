@@ -340,11 +340,10 @@ export type LogEntries = {
   readonly lineage: Lineage | null;
   /** True if the node believes that it is the leader. */
   readonly leads: boolean;
-  /** The leader, or `null` if the node knows none or is too old to report it. */
+  /** The leader, or `null` if the node knows none. */
   readonly leader: NodeId | null;
   /**
-   * The replicas that relayed the log, starting with this node. Empty for a member, and `null` if
-   * the node is too old to report it.
+   * The replicas that relayed the log, starting with this node. Empty for a member.
    */
   readonly via: readonly NodeId[] | null;
 };

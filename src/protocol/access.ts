@@ -29,9 +29,6 @@ export const accountLimitNames = Object.keys(accountLimitOptions) as readonly Ac
 /** A limit that is absent is off. */
 export type AccountLimits = { readonly [Name in AccountLimitName]?: number };
 
-/** The first version of the native protocol whose nodes enforce `AccountLimits`. */
-export const accountLimitsProtocol = 15;
-
 export const isAccountLimit = (value: unknown): value is number =>
   Number.isSafeInteger(value) && (value as number) > 0;
 

@@ -3,12 +3,6 @@ import type { Entry } from '../core/raft/index.ts';
 import { describeLaterVersion, LaterReleaseError, newestVersion } from '../core/tree/index.ts';
 import { decodeVersionCommand } from './command.ts';
 
-/** Returns the behaviour version to which `entry` raises the cluster, or `null`. */
-export function findRaisedVersion(entry: Entry): number | null {
-  const command = entry.kind === 'command' ? decodeVersionCommand(entry.bytes) : null;
-  return command?.kind === 'raiseVersion' ? command.behaviourVersion : null;
-}
-
 /** Returns the behaviour version that `entry` sets if this release lacks it, and otherwise `null`. */
 export function findUnsupportedVersion(entry: Entry): number | null {
   const command = entry.kind === 'command' ? decodeVersionCommand(entry.bytes) : null;

@@ -18,7 +18,6 @@ export {
   type AccountLimits,
   accountLimitNames,
   accountLimitOptions,
-  accountLimitsProtocol,
   formatAccess,
   formatSeen,
   isAccessName,
@@ -63,7 +62,7 @@ export {
   entryHeaderBytes,
   putEntryHeader,
 } from './entry.ts';
-export { checkEntryVersion, findRaisedVersion, findUnsupportedVersion } from './entry-version.ts';
+export { checkEntryVersion, findUnsupportedVersion } from './entry-version.ts';
 export { decodeMembership, encodeMembership } from './membership.ts';
 export type { PeerFrame } from './peer/frame.ts';
 export {

@@ -23,7 +23,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
       [toPath('plain'), 'plain'],
     ]);
     const { served, at } = await openWeb();
-    served.node.found(3);
+    served.node.found();
     for (const path of [...names.keys(), toPath('my app//x')]) served.node.set(path, 'value');
     const page = await chromium.page(null);
     await page.goto(`${at}/etcd/`);

@@ -48,7 +48,7 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
 
   test('a same-origin page watches files with EventSource and misses nothing after a disconnect', async () => {
     const served = await ServedNode.open();
-    served.node.found(2);
+    served.node.found();
     const { cut, port } = await startProxy(served, {});
     const page = await chromium.page();
     await page.goto(`http://127.0.0.1:${port}/livez`);
@@ -88,7 +88,7 @@ describe.runIf(hasBrowser)('HTTP in a browser', () => {
     expect(refusing.node.proposed).toEqual([]);
     for (const rules of [{ origins: [origin] }, { webPort: () => Number(port) }]) {
       const served = await ServedNode.open({ browserRules: { ...none, ...rules } });
-      served.node.found(2);
+      served.node.found();
       expect(await putAndGet(page, at(served))).toEqual([201, 200, expect.any(String)]);
     }
   });

@@ -18,7 +18,7 @@ const remove = (node: FakeNode, at: string) =>
 
 /** Copies the members from the node's log into its tree, so that slots can refer to them. */
 function withMembers(node: FakeNode): void {
-  node.found(2);
+  node.found();
   const { membership } = node.status();
   node.state = { ...node.state, membership, membershipInForce: membership };
 }

@@ -1,9 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../src/base/index.ts';
-import { doozer } from '../../src/cli/doozer.ts';
-import { FakeCluster } from '../client/fake-cluster.ts';
-import { serve } from '../client/fake-server.ts';
-import { FakeTerminal } from './fake-terminal.ts';
 import { useRealNode } from './real-node.ts';
 
 const parseLines = (text: string): unknown[] =>
@@ -57,33 +53,5 @@ describe('on a real node', () => {
     ['lease revoke 7 --from 10.0.0.7', 127, '--from does not apply'],
   ])('"%s" exits with %i', async (line, status, message) => {
     expect(await run(line)).toMatchObject({ status, errors: expect.stringContaining(message) });
-  });
-});
-
-describe('on a cluster of an earlier release that has no room for a session', () => {
-  async function setUp() {
-    const cluster = new FakeCluster();
-    const { address } = await serve(cluster);
-    const run = async (line: string) => {
-      const terminal = new FakeTerminal('', { DOOZER_URI: address });
-      const status = await doozer(line.split(' '), terminal);
-      return { status, output: terminal.output, errors: terminal.errors };
-    };
-    const id = (await run('lease grant 1h')).output.trim();
-    const { state } = cluster;
-    cluster.state = { ...state, behaviourVersion: 4, limits: { ...state.limits, leasesMax: 1 } };
-    return { id, run };
-  }
-
-  it('revokes a lease', async () => {
-    const { id, run } = await setUp();
-    expect(await run(`lease revoke ${id}`)).toEqual({ status: 0, output: '', errors: '' });
-    expect(await run(`lease revoke ${id}`)).toMatchObject({ status: 1 });
-  });
-
-  it.each(['lease list', 'du'])('explains that "%s" needs an upgrade', async (line) => {
-    const { run } = await setUp();
-    const errors = expect.stringContaining('too old for this command; upgrade the node');
-    expect(await run(line)).toMatchObject({ status: 2, errors });
   });
 });

@@ -14,7 +14,7 @@ describe.each([
   function start() {
     const { client, node, world } = begin();
     if (kind === 'transact') {
-      node.refuse = (request) => (request.kind === 'deleteTree' ? 'ERR_UNKNOWN_VERB' : null);
+      node.refuse = (request) => (request.kind === 'deleteTree' ? 'ERR_ACCESS_DENIED' : null);
     }
     const { cluster } = world;
     for (let i = 0; i < count; i++) cluster.set(pathAt(i));

@@ -15,7 +15,7 @@ import {
   term,
 } from '../../src/base/index.ts';
 import { compileGlob, type Path } from '../../src/core/paths/index.ts';
-import { CursorCache, leaseKey } from '../../src/core/tree/index.ts';
+import { CursorCache, leaseKey, newestVersion } from '../../src/core/tree/index.ts';
 import { systemRandom } from '../../src/io/system/index.ts';
 import {
   decodeClientHello,
@@ -95,8 +95,6 @@ export class FakeNode {
   reportsProgress = false;
   /** The last revision that this node has applied. */
   appliedThrough = Number.POSITIVE_INFINITY;
-  /** The behaviour version in the welcome. Before version 4, locks do not use `enqueue`. */
-  behaviourVersion: number | null = null;
   /** The number of hellos received. */
   hellos = 0;
   isFull = false;
@@ -264,7 +262,8 @@ export class FakeSession {
         clusterId: clusterId(cluster.id),
         epoch: cluster.epoch,
         epochId: cluster.epochId,
-        behaviourVersion: this.#node.behaviourVersion,
+        behaviourVersion: newestVersion,
+        revision: cluster.revision,
         nodeId: id,
         boot: bootNumber(1),
         leaderAddress: null,
@@ -305,6 +304,14 @@ export class FakeSession {
         const leftMs = request.leases.map((id) => cluster.leftMs(lengthOf(id)));
         return { kind: 'leases', tag, leftMs };
       }
+      case 'history': {
+        // The events are only available to watches.
+        const [after, through] = [cluster.oldest - 1, cluster.revision];
+        const reader = { name: '', address: '' };
+        return { kind: 'history', tag, after, through, changes: [], completeAfter: after, reader };
+      }
+      case 'leaseList':
+        return { kind: 'leaseList', tag, leases: [], next: null };
       case 'ping':
         return { kind: 'pong', tag };
       case 'self':
@@ -340,7 +347,6 @@ export class FakeSession {
     if (request.kind === 'rev') return { kind: 'revision', tag, revision: view.revision };
     const page = {
       entriesMax: limits.pageEntriesMax,
-      acceptsEmptyPages: true,
       isPastDeadline: () => false,
     };
     const read = {

@@ -112,10 +112,4 @@ describe('a key generator', () => {
     await tickets.begin(8);
     expect(await tickets.next()).toBe(8e12 + 1);
   });
-
-  it('requires a cluster that has finished its upgrade', async () => {
-    const { client, world } = begin();
-    world.cluster.state = { ...world.cluster.state, behaviourVersion: 2 };
-    await expect(client.keys('orders').next()).rejects.toThrow(/doozer finish-upgrade/);
-  });
 });

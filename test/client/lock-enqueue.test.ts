@@ -1,4 +1,4 @@
-// Locks on a cluster that has the `enqueue` command: what they cost, and what they leave behind.
+// Locks that use the `enqueue` command: what they cost, and what they leave behind.
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Client, ClientOptions, Lock } from '../../src/client/index.ts';
 import { outcomeOf, World } from './world.ts';
@@ -6,7 +6,6 @@ import { outcomeOf, World } from './world.ts';
 let world: World;
 beforeEach(() => {
   world = new World(2);
-  for (const node of world.nodes) node.behaviourVersion = 4;
 });
 
 /** Connects a client and opens its session. */
@@ -129,21 +128,12 @@ describe('a lock', () => {
   });
 
   it.each([
-    ['without sessions', { sessionLengthMs: null }, 4],
-    ['if its lease is longer than a session', { sessionLengthMs: 5000 }, 4],
-    ['before the upgrade is finished', {}, 3],
-  ])('grants its lease separately %s', async (_, options, behaviourVersion) => {
-    for (const node of world.nodes) node.behaviourVersion = behaviourVersion;
+    ['without sessions', { sessionLengthMs: null }],
+    ['if its lease is longer than a session', { sessionLengthMs: 5000 }],
+  ])('grants its lease separately %s', async (_, options) => {
     const client = await connect(options);
     const kinds = await listRequests(() => client.lock('/l'));
     expect(kinds.slice(0, 2)).toEqual(['grant', 'create']);
-  });
-
-  it('grants its lease separately if the node rejects the command', async () => {
-    for (const node of world.nodes)
-      node.refuse = ({ kind }) => (kind === 'enqueue' ? 'ERR_UNKNOWN_VERB' : null);
-    const { path } = await (await connect()).lock('/l');
-    expect(entries()).toEqual([path]);
   });
 });
 

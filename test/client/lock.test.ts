@@ -35,7 +35,7 @@ async function missed(changes: () => void): Promise<void> {
 }
 
 /** Calls `act` when the next request of `kind` arrives, before the node handles it. */
-function whenNext(kind: 'walk' | 'create', act: () => void): void {
+function whenNext(kind: 'walk' | 'enqueue', act: () => void): void {
   let isFirst = true;
   node.fate = (request) => {
     if (request.kind === kind && isFirst) {
@@ -45,6 +45,9 @@ function whenNext(kind: 'walk' | 'create', act: () => void): void {
     return 'answer';
   };
 }
+
+/** Without a session, a client creates its entry with separate requests, and then reads the queue. */
+const readingWaiter = () => waiter({}, world.client({ sessionLengthMs: null }));
 
 describe('a lock', () => {
   it('is acquired immediately if it is free, with its creation revision as the token', async () => {
@@ -131,21 +134,21 @@ describe('a lock', () => {
 
   it('is not granted if the lease expired during the read', async () => {
     whenNext('walk', () => world.clock.jump(10_000));
-    const { outcome } = await waiter();
+    const { outcome } = await readingWaiter();
     expect(outcome.of()).toMatchObject({ code: 'ERR_LOCK_LOST' });
     expect(cluster.paths('/l')).toEqual([]);
   });
 
   it('is not granted if its file was deleted', async () => {
     whenNext('walk', () => cluster.delete(must(cluster.paths('/l')[0], 'its file')));
-    const { outcome } = await waiter();
+    const { outcome } = await readingWaiter();
     expect(outcome.of()).toMatchObject({ code: 'ERR_LOCK_LOST' });
   });
 
   it('keeps waiting while the cluster has no leader', async () => {
     const hasLeader = (): boolean => world.clock.now() > 12_000;
     node.refuse = ({ kind }) => (kind === 'walk' && !hasLeader() ? 'ERR_NO_LEADER' : null);
-    const { held, outcome } = await waiter();
+    const { held, outcome } = await readingWaiter();
     await world.clock.advance(11_000);
     expect(outcome.of()).toBe('pending');
     await world.clock.advance(2000);
@@ -205,7 +208,7 @@ describe('an abandoned wait for a lock', () => {
   it('fails when its lease is revoked', async () => {
     await waiter();
     const { client, outcome } = await waiter();
-    await client.revoke(must(world.of('create')[1], 'its file').lease);
+    await client.revoke(cluster.state.files.get(cluster.paths('/l')[1]).lease);
     await settle();
     expect(outcome.of()).toMatchObject({ code: 'ERR_LOCK_LOST' });
     expect(cluster.paths('/l').length).toBe(1);
@@ -324,7 +327,7 @@ describe('tryLock', () => {
   });
 
   it('yields to a client that joined between its read and its write', async () => {
-    whenNext('create', () => cluster.set('/l/0000000000000000'));
+    whenNext('enqueue', () => cluster.set('/l/0000000000000000'));
     expect(await world.client().tryLock('/l')).toBeNull();
     expect(cluster.paths('/l')).toEqual(['/l/0000000000000000']);
   });
@@ -374,7 +377,8 @@ describe('a long queue', () => {
   });
 
   it('is joined by at most 64 lock() calls of one client at a time, in call order @slow', async () => {
-    const client = world.client();
+    // Without a session, each call grants its lease separately.
+    const client = world.client({ sessionLengthMs: null });
     await client.nop();
     const held: (() => void)[] = [];
     const grant = client.grant.bind(client);

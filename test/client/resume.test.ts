@@ -75,11 +75,3 @@ test('a listing continues after an empty page', async () => {
   const fetch = async () => ({ at: 1, ageMs: null, items: pages.shift(), more: pages.length > 0 });
   expect(await createListing(fetch, (name) => name, null, 9).toArray()).toEqual(['a', 'b']);
 });
-
-test('`after` also works with an older node, which only knows offsets', async () => {
-  const names = ['a', 'b', 'c', 'd', 'e'];
-  const fetch = async ({ offset }) => {
-    return { at: 1, ageMs: null, items: names.slice(offset, offset + 2), more: offset + 2 < 5 };
-  };
-  expect(await createListing(fetch, (name) => name, 'c', 9).toArray()).toEqual(['d', 'e']);
-});

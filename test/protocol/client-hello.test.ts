@@ -13,12 +13,13 @@ import { captureError, cluster, nodeA, nodeB, packed } from './support.ts';
 describe('native hellos', () => {
   const welcome: ServerHello = {
     kind: 'welcome',
-    version: 4,
+    version: nativeProtocol.newest,
     clusterName: 'local',
     clusterId: cluster,
     epoch: 1,
     epochId: '',
-    behaviourVersion: null,
+    behaviourVersion: 8,
+    revision: 5,
     nodeId: nodeA,
     boot: bootNumber(2),
     leaderAddress: 'a:1',
@@ -49,8 +50,13 @@ describe('native hellos', () => {
   test('rejects a welcome with an unsupported version, naming both versions', () => {
     const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
     expect(captureError(() => decodeServerHello(hello))).toBe(
-      'ERR_BAD_FRAME Unsupported native protocol version 18: this client supports 4 to 17',
+      'ERR_BAD_FRAME Unsupported native protocol version 18: this client supports up to 17',
     );
+  });
+
+  test('says what to do about a node that is too old', () => {
+    const hello = encodeServerHello({ ...welcome, version: 16 });
+    expect(captureError(() => decodeServerHello(hello))).toMatch(/too old.*to 0\.9\.0 first/);
   });
 
   test('rejects a message that is not a hello', () => {

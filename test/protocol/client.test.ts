@@ -145,9 +145,8 @@ describe('the native protocol', () => {
   });
 });
 
-test('a quiet cancel is sent as a plain cancel to a node that would reject the extra field', () => {
+test('a cancel is quiet only with the extra field', () => {
   const cancel: NativeRequest = { kind: 'cancel', tag: 7, isQuiet: true };
-  expect(encodeRequests([cancel], 10)).toEqual(packed([[13, 7]]));
   expect(decodeRequests(packed([[13, 7]]))).toEqual([{ ...cancel, isQuiet: false }]);
-  expect(decodeRequests(encodeRequests([cancel], 11))).toEqual([cancel]);
+  expect(decodeRequests(encodeRequests([cancel]))).toEqual([cancel]);
 });

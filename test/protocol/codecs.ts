@@ -71,12 +71,6 @@ export const codecs: Record<string, Codec> = {
     decodeRequests,
   ),
   replies: codec(encodeReplies, decodeReplies),
-  'fourth-replies': codec((replies: never) => encodeReplies(replies, 4), decodeReplies),
-  'tenth-replies': codec((replies: never) => encodeReplies(replies, 10), decodeReplies),
-  'ninth-replies': codec((replies: never) => encodeReplies(replies, 9), decodeReplies),
-  'eighth-replies': codec((replies: never) => encodeReplies(replies, 8), decodeReplies),
-  'sixth-replies': codec((replies: never) => encodeReplies(replies, 6), decodeReplies),
-  'fifth-replies': codec((replies: never) => encodeReplies(replies, 5), decodeReplies),
   'doozer-request': codec(
     (request: Partial<DoozerRequest>) => encodeDoozerRequest({ ...emptyDoozerRequest, ...request }),
     (frame) => present(decodeDoozerRequest(body(frame))),

@@ -28,7 +28,7 @@ test('writes the same bytes as msgpackr at the boundaries of every width', () =>
   expect(values.filter((value, i) => !isSame(messages[i], packed(value)))).toEqual([]);
 });
 
-test('a page of files has the documented layout in every version, and decodes again', () => {
+test('a page of files has the documented layout, and decodes again', () => {
   const name = fc.constantFrom('', 'a', 'b', 'ab', 'é', 'Ã©', 'x'.repeat(31), 'x'.repeat(32));
   const whole = fc.maxSafeNat();
   const by = fc.record({ name, address: name, time: fc.nat().map((seconds) => seconds * 1000) });
@@ -37,30 +37,26 @@ test('a page of files has the documented layout in every version, and decodes ag
     ...{ revision: whole, created: whole, lease: whole },
   });
   fc.assert(
-    fc.property(fc.array(file, { maxLength: 20 }), fc.constantFrom(6, 7, 10), (files, version) => {
+    fc.property(fc.array(file, { maxLength: 20 }), (files) => {
       const reply = { kind: 'files', tag: 1, at: 2, files, more: false, ageMs: null } as const;
-      const sent = files.map((each) => ({ ...each, by: version < 7 ? null : each.by }));
-      const lists = sent.map(({ path, body, revision, created, lease, by }) => [
+      const lists = files.map(({ path, body, revision, created, lease, by }) => [
         ...[path, body, revision, created, lease],
         ...(by === null ? [] : [[by.name, by.address, by.time / 1000]]),
       ]);
-      const bytes = encodeReplies([reply], version);
+      const bytes = encodeReplies([reply]);
       expect(isSame(bytes, packed([[6, 1, 2, lists, false, null]]))).toBe(true);
-      expect(decodeReplies(bytes)).toEqual([{ ...reply, files: sent }]);
+      expect(decodeReplies(bytes)).toEqual([reply]);
     }),
   );
 });
 
-test("a file has etcd's create revision from version 13, with or without an author", () => {
+test("a file has etcd's create revision, with or without an author", () => {
   const file = { path: '/etcd/a', body: new Uint8Array(), revision: 3, created: 2, lease: 1 };
   const reply = { kind: 'files', tag: 1, at: 4, more: false, ageMs: null } as const;
   for (const by of [null, { name: 'a', address: 'b', time: 1000 }]) {
     const sent = { ...reply, files: [{ ...file, by, etcdCreated: 9 }] };
     const list = ['/etcd/a', file.body, 3, 2, 1, by && ['a', 'b', 1], 9];
-    expect(isSame(encodeReplies([sent], 13), packed([[6, 1, 4, [list], false, null]]))).toBe(true);
-    expect(decodeReplies(encodeReplies([sent], 13))).toEqual([sent]);
-    expect(decodeReplies(encodeReplies([sent], 12))).toEqual([
-      { ...reply, files: [{ ...file, by }] },
-    ]);
+    expect(isSame(encodeReplies([sent]), packed([[6, 1, 4, [list], false, null]]))).toBe(true);
+    expect(decodeReplies(encodeReplies([sent]))).toEqual([sent]);
   }
 });

@@ -43,7 +43,9 @@ sample(
 
     const doozer = 'doozer -a 127.0.0.1:15180';
     for (const [path, id] of sandbox.lines('expected-gaps-undo.txt').map((it) => it.split(' '))) {
-      await sandbox.output(`${doozer} undo --change ${id} --yes`);
+      // The undos of 0.6.0 have no recorded purpose, so they count as later writes.
+      const force = sandbox.version === '0.6.0' ? ' --force' : '';
+      await sandbox.output(`${doozer} undo --change ${id} --yes${force}`);
       expect((await client.get(path)).text()).toBe('first');
     }
     const input = '{"list": [{}, {"host": "c"}]}';

@@ -66,7 +66,10 @@ sample(
       JSON.parse(sandbox.read('expected-quotas-busy.json')),
     );
     expect(await readJson(sandbox, 15182, 'undo /noted /noted-2')).toMatchObject(
-      parseLines(sandbox.read('expected-quotas-list.jsonl')),
+      // The command of 0.6.0 recorded no purpose, so its changes count as a program's.
+      parseLines(sandbox.read('expected-quotas-list.jsonl')).map((change) =>
+        change.command === null ? { ...change, client: 'program' } : change,
+      ),
     );
     await expectLimits(sandbox, client, 15182);
   },

@@ -23,8 +23,8 @@ import {
   defaultTreeLimits,
   fileAt,
   formatStateDigest,
+  newestVersion,
   type Reply,
-  sessionsVersion,
   type View,
 } from '../../src/core/tree/index.ts';
 import type { Random } from '../../src/io/interfaces/index.ts';
@@ -45,6 +45,8 @@ import { Switchboard } from './switchboard.ts';
 
 export type ClusterOptions = {
   readonly node?: Partial<NodeOptions>;
+  /** The version at which the cluster is founded. */
+  readonly behaviourVersion?: number;
   /** The objects that write each node's backup, keyed by node letter. */
   readonly copiers?: Readonly<Record<string, LocalCopier>>;
   /** `null` disables the membership controller, so that only the test changes the membership. */
@@ -139,7 +141,7 @@ export class Cluster {
   #seed = 7;
 
   constructor(options: ClusterOptions = {}) {
-    rejectUnknownOptions(options, ['node', 'copiers', 'controller']);
+    rejectUnknownOptions(options, ['node', 'copiers', 'controller', 'behaviourVersion']);
     rejectUnknownOptions(options.node ?? {}, nodeOptionNames);
     rejectUnknownOptions(options.controller ?? {}, controllerOptionNames);
     this.options = options;
@@ -158,7 +160,7 @@ export class Cluster {
     };
     cluster.store('A').fill([entry], { term: term(1), votedFor: idOf('A') });
     cluster.start('A');
-    const found = cluster.propose('A', bootstrapCommand());
+    const found = cluster.propose('A', bootstrapCommand(options.behaviourVersion));
     await cluster.until(() => found.value !== null, 'the cluster is bootstrapped');
     return cluster;
   }
@@ -473,11 +475,11 @@ export function globOf(text: string) {
   return glob;
 }
 
-const bootstrapCommand = (): Command => ({
+const bootstrapCommand = (behaviourVersion = newestVersion): Command => ({
   kind: 'found',
   lineage,
   name: 'test',
-  behaviourVersion: sessionsVersion,
+  behaviourVersion,
   limits: defaultTreeLimits,
   files: [
     { path: nodeFile(idOf('A'), 'addr'), body: utf8(addressOf('A')) },

@@ -102,9 +102,8 @@ export async function reportRemainingLeases(context: CommandContext, name: strin
     const left = await findOwnedLeases(await context.connect(), name);
     if (left.length > 0) context.printNotice(`${name} still has ${formatLeases(left)}; ${advice}`);
   } catch (error) {
-    // The removal itself has succeeded. A `CliError` means that the node is too old to list leases.
-    if (error instanceof ClusterError)
-      context.printNotice(`${name} may still have leases; ${advice}`);
-    else if (!(error instanceof CliError)) throw error;
+    // The removal itself has succeeded.
+    if (!(error instanceof ClusterError)) throw error;
+    context.printNotice(`${name} may still have leases; ${advice}`);
   }
 }

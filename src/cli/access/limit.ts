@@ -6,13 +6,11 @@ import {
   type AccountLimits,
   accountLimitNames,
   accountLimitOptions,
-  accountLimitsProtocol,
   formatAccess,
   isAccountLimit,
   toAccountLimits,
 } from '../../protocol/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import type { AccessContext } from './flags.ts';
 import { concurrentChangeError, readClient } from './renew.ts';
 
@@ -38,7 +36,6 @@ export async function limitAccount(context: AccessContext, text: string): Promis
     });
     if (!succeeded) throw concurrentChangeError(name);
   }
-  if (limits !== undefined) await verifyEnforcement(context, name, limits);
   await context.print(`${formatLimits(name, limits)}\n`, { name, limits: limits ?? {} });
 }
 
@@ -55,26 +52,4 @@ function parseChanges({ flags }: AccessContext): [AccountLimitName, number | nul
       status.usage,
     );
   });
-}
-
-/** @throws CliError if a node runs a release that ignores the limits, or may do so. */
-async function verifyEnforcement(
-  context: CommandContext,
-  name: string,
-  limits: AccountLimits,
-): Promise<void> {
-  // Purposes need behaviour version 8, which no release that ignores limits supports.
-  if ((await context.connect()).admin.recordsPurposes()) return;
-  const { surveyMembers } = await import('../operators/survey.ts');
-  const { responsesByAddress } = await surveyMembers(context);
-  const doubts = [...responsesByAddress].flatMap(([address, response]) => {
-    if (response.kind === 'none')
-      return [`the release of ${address} is unknown (${response.reason})`];
-    const { protocol, version } = response.health;
-    return protocol < accountLimitsProtocol ? [`${address} runs ${version}`] : [];
-  });
-  if (doubts.length === 0) return;
-  throw new CliError(
-    `Error: ${formatLimits(name, limits)}, but nodes of older releases ignore them: ${doubts.join(', ')}; upgrade those nodes to enforce the limits there`,
-  );
 }

@@ -1,5 +1,4 @@
-import { ClusterError, compareText, formatByteSize, limits } from '../../base/index.ts';
-import type { Client } from '../../client/index.ts';
+import { compareText, formatByteSize } from '../../base/index.ts';
 import {
   formatQuotaUse,
   getQuotaLevel,
@@ -13,7 +12,6 @@ import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
-import { explainOlderNode } from '../operators/older-node.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
 import { defineCommand } from '../subcommand.ts';
@@ -60,22 +58,20 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
     const path = parsePathArgument(given) as Path;
     const client = await connect();
     const depth = flags.depth ?? 1;
-    const found = await client.admin
-      .usage(path, depth)
-      .catch(explainOlderNode('get the memory usage'));
+    const found = await client.admin.usage(path, depth);
     const [total] = found;
     if (total === undefined) {
       printNotice(await describeMissingPath(context, path));
       return status.not;
     }
-    const { disk = null, memory = null } = await client.admin.health();
+    const { disk, memory } = await client.admin.health();
     const isByMemory = flags.memory || shouldRankByMemory(memory, disk);
     const rows = found.map(
       (entry): Row => ({ ...entry, memoryBytes: getMemoryBytes(entry, disk !== null) }),
     );
     const rank = (row: Row): number => (isByMemory ? row.memoryBytes : row.bytes);
     const sorted = rows.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
-    const quotas = listQuotasAround(await fetchQuotas(client), path);
+    const quotas = listQuotasAround(await client.admin.quotas(), path);
     if (isJson) {
       const quotaByPath = new Map(quotas.map((quota) => [quota.path, quota]));
       await writeBuffered(
@@ -102,21 +98,8 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
 
 type Row = UsageEntry & { readonly memoryBytes: number };
 
-/** A node of 0.6.0 reports no `diskOnlyBytes`. The estimate is exact if no values or all values are large. */
-function getMemoryBytes(
-  { bytes, diskOnlyBytes, files, valueBytes }: UsageEntry,
-  hasDiskQuota: boolean,
-): number {
-  if (!hasDiskQuota) return bytes;
-  return bytes - (diskOnlyBytes ?? Math.max(0, valueBytes - files * limits.diskValueBytesMin));
-}
-
-/** A node of an earlier release has no quotas. */
-const fetchQuotas = ({ admin }: Client): Promise<readonly QuotaEntry[]> =>
-  admin.quotas().catch((error: unknown) => {
-    if (error instanceof ClusterError && error.code === 'ERR_UNKNOWN_VERB') return [];
-    throw error;
-  });
+const getMemoryBytes = ({ bytes, diskOnlyBytes }: UsageEntry, hasDiskQuota: boolean): number =>
+  hasDiskQuota ? bytes - diskOnlyBytes : bytes;
 
 const warningByLevel = {
   ok: '',

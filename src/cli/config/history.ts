@@ -21,7 +21,7 @@ export async function readVersionNotes(
         message: source?.purpose?.message ?? '',
       });
   } catch (error) {
-    // The history itself comes from a watch, which works on older nodes too.
+    // These are only details: the history itself comes from a watch.
     if (!(error instanceof ClusterError)) throw error;
   }
   return async ({ body, kind, path: own, previous, revision }) => {

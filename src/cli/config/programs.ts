@@ -36,13 +36,7 @@ export async function survey(
   query: ConfigQuery,
 ): Promise<ConfigSurvey> {
   const { admin } = await connect();
-  try {
-    return await admin.surveyConfig(query);
-  } catch (error) {
-    if (!(error instanceof ClusterError) || error.code !== 'ERR_UNKNOWN_VERB') throw error;
-    const { address } = await admin.status();
-    return { programs: [], unchecked: [{ node: address, reason: 'its release is too old' }] };
-  }
+  return admin.surveyConfig(query);
 }
 
 /** Like `survey`, for a command that goes on in any case. */

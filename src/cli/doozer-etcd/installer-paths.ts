@@ -6,18 +6,11 @@ import { createDirectories, inheritOwner } from '../../io/directories/index.ts';
 import type { EtcdDataDirectory } from './data-directory.ts';
 import type { Warn } from './given.ts';
 
-/**
- * Creates an empty `member/wal`, without which an installer may initialise the member again. Release 0.4.0
- * refuses to start beside it, so an existing node gets it only if it has RKE2's file `name`.
- */
-export async function markInitialised(
-  { hasDoozerData, memberDirectory, restoredPeerUrls }: EtcdDataDirectory,
+/** Creates an empty `member/wal`, without which an installer may initialise the member again. */
+export const markInitialised = (
+  { memberDirectory }: EtcdDataDirectory,
   warn: Warn,
-): Promise<void> {
-  const isNew = !hasDoozerData || restoredPeerUrls !== undefined;
-  if (isNew || existsSync(join(memberDirectory, '..', 'name')))
-    await createIfMissing(join(memberDirectory, 'wal'), createDirectory, warn);
-}
+): Promise<void> => createIfMissing(join(memberDirectory, 'wal'), createDirectory, warn);
 
 /** Links the self-signed certificates to where etcd keeps its own. Links follow a renewal. */
 export async function linkFixtures(

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { backoffMs, ClusterError, limits } from '../../base/index.ts';
+import { backoffMs, ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type {
   EtcdAction,
@@ -18,15 +18,11 @@ export class ImportRejected extends Error {
 }
 
 const notEnabled = 'the cluster does not serve the etcd API; start its nodes with -etcd first';
-const finishUpgrade = 'run "doozer finish-upgrade" to lift this limit';
 const explanations: Partial<Record<EtcdReason, string>> = {
   notEnabled,
   notEmpty: 'the cluster already has etcd keys; use an empty cluster, or delete them first',
   readOnlyMirror: 'the cluster is a mirror of a running etcd; use an empty cluster',
   importNotFound: 'another import has started in the meantime',
-  requestTooLarge: `a key and its value may have ${limits.etcdRequestBytesMax} bytes; ${finishUpgrade}`,
-  tooManyLeases: `the cluster has reached its limit of ${limits.leasesMax} leases and sessions; ${finishUpgrade}`,
-  tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long; ${finishUpgrade}`,
 };
 
 /** Long enough for an election or the restart of a node. */
@@ -52,24 +48,13 @@ export class ImportCommands {
   }
 
   /**
-   * Returns false if the cluster's release or behaviour version has no users. The trial belongs to no
-   * import, so it changes nothing.
+   * The trial belongs to no import, so it changes nothing.
    *
    * @throws ClusterError if the settings of the nodes do not allow authentication.
    */
-  async acceptsUsers({ tokenKey }: ImportedAuth): Promise<boolean> {
+  async checkUsersAllowed({ tokenKey }: ImportedAuth): Promise<void> {
     const auth = { revision: 0, tokenKey: tokenKey && '', users: [], roles: [] };
-    try {
-      await this.propose({ kind: 'importFinishWithAuth', importId: 0, revision: 0, auth });
-      return true;
-    } catch (error) {
-      if (
-        error instanceof ClusterError &&
-        ['ERR_UNKNOWN_VERB', 'ERR_BAD_ARGUMENT'].includes(error.code)
-      )
-        return false;
-      throw error;
-    }
+    await this.propose({ kind: 'importFinishWithAuth', importId: 0, revision: 0, auth });
   }
 
   /** Removes what an unfinished import left, and makes the etcd API unavailable. */

@@ -43,14 +43,14 @@ export async function importSnapshot(context: EtcdContext, path: string): Promis
         onProgress: (count) => show(() => `${count} changes read`),
       });
       const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
-      const users = context.flags['skip-users'] ? null : toImportedAuth(snapshot.auth);
+      const auth = context.flags['skip-users'] ? null : toImportedAuth(snapshot.auth);
 
       const client = await context.connect();
       // The keys of an unfinished import count as used memory until `begin` has removed them.
       const hasKeys = (await client.stat(etcdDirectory)) !== null;
       await checkCluster(client, size, hasKeys ? { bytes: 0, valueBytes: 0 } : null);
       commands = new ImportCommands(client);
-      const auth = users !== null && (await commands.acceptsUsers(users)) ? users : null;
+      if (auth !== null) await commands.checkUsersAllowed(auth);
       await commands.begin();
       if (hasKeys) await checkCluster(client, size);
 

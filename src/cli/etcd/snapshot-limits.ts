@@ -21,8 +21,6 @@ import { ImportRejected } from './import-commands.ts';
 
 type ImportSize = {
   readonly totalBytes: number;
-  /** The total on a cluster before `compactKeysVersion`, where each key counts more. */
-  readonly earlierTotalBytes: number;
   readonly largeValueBytes: number;
   /** The keys that a node with the default request limit could not write again. */
   readonly oversizedKeyCount: number;
@@ -52,7 +50,7 @@ export function checkLimits(
   };
   const directories = new Set<string>();
   let [largeValueBytes, oversizedKeyCount] = [0, 0];
-  let [keyBytes, earlierKeyBytes] = [0, 0];
+  let keyBytes = 0;
   let fileBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
   for (const { key, valueLength, version, lease } of snapshot.liveKeys) {
@@ -65,7 +63,6 @@ export function checkLimits(
     if (lease !== 0n) fileBytes += overheadBytes.leasedFile;
     fileBytes += overheadBytes.file + path.length + valueLength;
     keyBytes += etcdKeyUsage(compactKeysVersion, key);
-    earlierKeyBytes += etcdKeyUsage(compactKeysVersion - 1, key);
     largeValueBytes += largePartBytes(valueLength);
     for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (directories.has(path.slice(0, end))) break;
@@ -86,7 +83,6 @@ export function checkLimits(
   fileBytes += directories.size * overheadBytes.directory;
   return {
     totalBytes: fileBytes + keyBytes,
-    earlierTotalBytes: fileBytes + earlierKeyBytes,
     largeValueBytes,
     oversizedKeyCount,
   };
@@ -109,8 +105,7 @@ export async function checkCluster(
 ): Promise<void> {
   const { disk, memory, replica } = await client.admin.health();
   if (replica) throw new ImportRejected('the node is a replica; connect to a member with -a');
-  // Change ids came with the same behaviour version.
-  const totalBytes = client.admin.getChangeId() === null ? size.earlierTotalBytes : size.totalBytes;
+  const { totalBytes } = size;
   const needs = [
     ['disk', disk, totalBytes, '--disk-quota'],
     ['memory', memory, disk ? totalBytes - size.largeValueBytes : totalBytes, '--quota'],

@@ -22,9 +22,7 @@ export async function readListHistory(
       }
     }
   } catch (error) {
-    const isUnavailable =
-      error instanceof ClusterError &&
-      (error.code === 'ERR_UNKNOWN_VERB' || error.code === 'ERR_ACCESS_DENIED');
+    const isUnavailable = error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED';
     if (!isUnavailable) throw error;
   }
   return { creators, formerFirstFiles };

@@ -1,5 +1,5 @@
 // Prints the command that undoes a change to many files.
-import { ClusterError, formatShellCommand } from '../../base/index.ts';
+import { ClusterError, formatShellCommand, must } from '../../base/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import { maskSecrets } from '../process/process-name.ts';
 import { reachesBackTo } from '../retained-history.ts';
@@ -37,21 +37,16 @@ export async function withUndo<T>(
     return work(() => undefined);
   const client = await context.connect();
   const revision = await client.revision();
+  const id = must(client.admin.getChangeId(), 'a connected command has a change id');
   // An undo would not move back the files with a lease.
-  const id = moved?.hasLeases ? null : client.admin.getChangeId();
-  const words =
-    id === null
-      ? listWordsWithoutId(change, revision)
-      : ['undo', ...addScopes(context, change), '--change', id];
+  const words = moved?.hasLeases
+    ? listWordsOfMove(moved)
+    : ['undo', ...addScopes(context, change), '--change', id];
   const command = formatDoozerCommand(context, ...words);
   const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();
-  if (id === null && !moved)
-    context.printNotice(
-      'doozer: warning: that also undoes what other clients change there from now on; "doozer finish-upgrade" makes it exact',
-    );
   const result = await work(printUndo);
-  if (id === null && moved) return result;
+  if (moved?.hasLeases) return result;
   // The change has succeeded, so a failure of this check must not fail the command.
   const isRetained = await reachesBackTo(client, revision).catch((error: unknown) => {
     if (error instanceof ClusterError) return true;
@@ -59,7 +54,7 @@ export async function withUndo<T>(
   });
   if (!isRetained) {
     const otherwise = moved
-      ? `; without one, run: ${formatDoozerCommand(context, ...listWordsWithoutId(change, revision))}`
+      ? `; without one, run: ${formatDoozerCommand(context, ...listWordsOfMove(moved))}`
       : '';
     context.printNotice(
       `doozer: warning: the history no longer reaches back to revision ${revision}, so the undo may need a backup${otherwise}`,
@@ -77,16 +72,12 @@ export function formatDoozerCommand({ flags }: CommandContext, ...words: string[
   return formatShellCommand(['doozer', ...cluster, ...words]);
 }
 
-/** For a cluster that records no ids, because it awaits `finish-upgrade`. */
-function listWordsWithoutId(change: IntendedChange, revision: number): string[] {
-  const { addedPaths = [], deletedGlob, deletedPaths = [], moved, overwrittenPaths = [] } = change;
-  if (moved) return ['mv', '-T', moved.target, moved.source];
-  const paths = [...deletedPaths, ...overwrittenPaths, ...addedPaths];
-  const scopes = !deletedGlob && paths.length <= separatePathsMax ? paths : listScopes(change);
-  // Restoring only the missing files leaves the later writes of other clients alone.
-  const isDeletion = addedPaths.length + overwrittenPaths.length === 0;
-  return ['undo', ...scopes, '--to', `doozer:${revision}`, ...(isDeletion ? ['--deleted'] : [])];
-}
+const listWordsOfMove = ({ source, target }: NonNullable<IntendedChange['moved']>): string[] => [
+  'mv',
+  '-T',
+  target,
+  source,
+];
 
 /** `rm -r` prints a hint for each argument, and the last one must undo the whole command. */
 const scopesByCommand = new WeakMap<CommandContext, string[]>();

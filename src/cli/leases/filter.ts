@@ -3,7 +3,6 @@ import { isIP, SocketAddress } from 'node:net';
 import { truncateForMessage, unmapIpv4Address } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import { explainOlderNode } from '../operators/older-node.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { LeaseContext } from './flags.ts';
 
@@ -62,7 +61,7 @@ export const formatFilter = ({ owner, address, kind, lengthMs, files }: LeaseFil
 
 /** Returns the matching leases, oldest first. */
 export async function findLeases(client: Client, filter: LeaseFilter): Promise<LeaseEntry[]> {
-  const all = await client.admin.leases().catch(explainOlderNode('list the leases'));
+  const all = await client.admin.leases();
   const fields = Object.keys(filter) as (keyof LeaseFilter)[];
   return all.filter((lease) =>
     fields.every((name) => (filter[name] ?? lease[name]) === lease[name]),

@@ -52,7 +52,7 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
         );
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
-        doubts.push(`cannot check the member at ${address}: ${explain(error)}`);
+        doubts.push(`cannot check the member at ${address}: ${error.message}`);
       }
     };
     const followers = leader.members.filter(({ id }) => id !== leader.nodeId);
@@ -62,7 +62,7 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
       recheckLeader(client, scope, leader.commitIndex, onWait),
     ).catch((error: unknown) => {
       if (!(error instanceof ClusterError)) throw error;
-      throw new CliError(`Error: cannot check the member at ${leader.address}: ${explain(error)}`);
+      throw new CliError(`Error: cannot check the member at ${leader.address}: ${error.message}`);
     });
     noteResult(leader.address, page);
     if (isOutdated)
@@ -81,9 +81,6 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
     return { values, doubts, damagedMembers, blocksLog, isOutdated, replicas };
   });
 }
-
-const explain = ({ code, message }: ClusterError): string =>
-  code === 'ERR_UNKNOWN_VERB' ? 'it runs a release before 0.5.0; upgrade it' : message;
 
 /** A repair can delay the leader, so that a follower acknowledges a write before the leader applies it. */
 async function recheckLeader(

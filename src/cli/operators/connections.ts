@@ -49,8 +49,6 @@ export async function runOnAllNodes<T>(
       return await withNodeClient(context, address, (client) => work(client, address));
     } catch (error) {
       if (!(error instanceof ClusterError) || error.code === 'ERR_ACCESS_DENIED') throw error;
-      if (error.code === 'ERR_UNKNOWN_VERB')
-        return skip(address, 'its release is too old for this command');
       return skip(address, error.message);
     }
   });

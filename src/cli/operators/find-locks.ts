@@ -61,9 +61,9 @@ export async function findLocks(
     );
 }
 
-/** Maps the leases that this client may see to their etcd ids. An older node lists none. */
+/** Maps the leases that this client may see to their etcd ids. */
 async function readEtcdLeaseIds({ admin }: Client): Promise<Map<number, string | null>> {
-  const leases = await admin.leases().catch(ignoreErrors('ERR_UNKNOWN_VERB', 'ERR_ACCESS_DENIED'));
+  const leases = await admin.leases().catch(ignoreErrors('ERR_ACCESS_DENIED'));
   return new Map(leases?.map(({ id, etcdId }) => [id, etcdId]));
 }
 

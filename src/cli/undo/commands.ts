@@ -42,13 +42,14 @@ export class UndoCommands {
   }
 
   /** Without an id, a reversal for all of `/` would also discard every later write in the cluster. */
-  formatReversal(changedPaths: readonly string[], id: string | null, latest: number): string {
+  formatReversal(changedPaths: readonly string[], id: string): string {
     const { matches, words } = this.#selection;
     const scopes = findScopes(changedPaths);
     const selectsSubtrees = !words.some((word) => /[*?]|^--kubernetes-namespace$/.test(word));
     return this.#format(
       ...(selectsSubtrees && scopes.every(matches) ? scopes : words),
-      ...(id === null ? ['--to', `doozer:${latest}`] : ['--change', id]),
+      '--change',
+      id,
     );
   }
 

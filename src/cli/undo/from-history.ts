@@ -14,7 +14,7 @@ import type { UndoRequest } from './request.ts';
 /**
  * Fills `plan` from the history of `source`, and returns the revision of the target.
  *
- * @throws ERR_COMPACTED or ERR_UNKNOWN_VERB, in which case `plan` is still empty.
+ * @throws ERR_COMPACTED, in which case `plan` is still empty.
  */
 export function planFromHistory(
   context: CommandContext,

@@ -34,15 +34,15 @@ export async function findLastCommand(context: UndoContext, selection: Selection
     formatDoozerCommand(context, 'undo', ...selection.words, ...words);
   const query = { glob: '/**', unit: 'revision', includesBodies: false } as const;
   const client = await context.connect();
-  const { reader = null } = await client.admin.history({
+  const { reader } = await client.admin.history({
     ...query,
     after: await client.revision(),
   });
   const isOwn = ({ by, client }: NamedChange): boolean =>
-    client === 'command' && (reader === null || isSameAuthor(by, reader));
+    client === 'command' && isSameAuthor(by, reader);
   // A browser often has another address than the shell.
   const isUsers = (change: NamedChange): boolean =>
-    isOwn(change) || (change.client === 'web' && change.by.name === reader?.name);
+    isOwn(change) || (change.client === 'web' && change.by.name === reader.name);
   const { changes, missingWrites } = await withLongestHistory(
     context,
     selection.enclosingGlob,
@@ -61,7 +61,7 @@ export async function findLastCommand(context: UndoContext, selection: Selection
   if (rivals.length > 0)
     throw createChoiceError(context, rivals, last, formatUndo('--change', 'CHANGE'));
   if (last === null) {
-    const whose = reader === null ? '' : ` from ${formatAuthor({ ...reader, time: 0 })}`;
+    const whose = ` from ${formatAuthor({ ...reader, time: 0 })}`;
     throw new CliError(
       `Error: the history has no recent command${whose} that is left to undo; to list all changes, run: ${formatUndo()}`,
       status.not,
@@ -78,7 +78,7 @@ export async function findLastCommand(context: UndoContext, selection: Selection
   const undone = new Set(changes.map(({ logged, undoes }) => logged && undoes));
   const later = remaining.slice(0, remaining.indexOf(last)).filter((change) => !undone.has(change));
   const missing = missingWrites.findLast(
-    ({ by, revision }) => revision > last.firstRevision && by && reader && isSameAuthor(by, reader),
+    ({ by, revision }) => revision > last.firstRevision && by && isSameAuthor(by, reader),
   );
   const doubt =
     missing === undefined
@@ -168,11 +168,9 @@ async function findFirstOpen(
 /** Returns why the user may mean another change, or `null`. */
 function describeDoubt(
   later: readonly NamedChange[],
-  reader: Author | null,
+  reader: Author,
   isOwn: (change: NamedChange) => boolean,
 ): string | null {
-  if (reader === null)
-    return 'cannot tell whose command that is, because the node is older than release 0.6.0';
   const own = later.find(isOwn);
   if (own !== undefined) {
     const reason = own.logged

@@ -1,6 +1,6 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
 
-import { formatChangeReference, isChangeId, undoActions } from '../../base/index.ts';
+import { formatChangeReference, isChangeId, must, undoActions } from '../../base/index.ts';
 import { describeGaps } from '../../core/undo/index.ts';
 import { askYesOrNo } from '../ask.ts';
 import { beginChange } from '../begin-change.ts';
@@ -173,11 +173,9 @@ async function applyPlan(
 ): Promise<string[]> {
   const { isJson, printNotice, terminal } = context;
   const client = await context.connect();
-  const latest = await client.revision();
+  const id = must(client.admin.getChangeId(), 'a connected command has a change id');
   const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
-  printNotice(
-    `doozer: to undo this, run: ${commands.formatReversal(paths, client.admin.getChangeId(), latest)}`,
-  );
+  printNotice(`doozer: to undo this, run: ${commands.formatReversal(paths, id)}`);
   const conflicts: string[] = [];
   await applySteps(context, plan.readSteps(), {
     name: 'the undo',
@@ -196,8 +194,6 @@ async function applyRewrites(
   commands: UndoCommands,
   plan: CommandPlan,
 ): Promise<void> {
-  // Without an id, the history would not show these writes as an undo.
-  if ((await context.connect()).admin.getChangeId() === null) return;
   const steps = plan.readSteps(plan.rewrites.map((file) => ({ file, dependsOn: undefined })));
   await applySteps({ ...context, printNotice: () => undefined }, steps, {
     name: 'the undo',

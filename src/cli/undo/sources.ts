@@ -64,8 +64,7 @@ async function fillFromHistory(
 ): Promise<number | string> {
   const tryHistory = (source: Client): Promise<number | null> =>
     planFromHistory(context, source, request, plan, allowsGaps).catch((error: unknown) => {
-      const code = error instanceof ClusterError ? error.code : null;
-      if (code === 'ERR_COMPACTED' || code === 'ERR_UNKNOWN_VERB') return null;
+      if (error instanceof ClusterError && error.code === 'ERR_COMPACTED') return null;
       throw error;
     });
   return (
@@ -76,7 +75,7 @@ async function fillFromHistory(
       async (source, _, start) =>
         (await tryHistory(source)) ??
         (start === null
-          ? 'no node responded with a history; those before release 0.4.0 offer only "doozer history --at"'
+          ? 'no node responded with a history'
           : describeShortHistory(source, request, start)),
     )
   );

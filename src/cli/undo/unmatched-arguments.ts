@@ -88,7 +88,7 @@ async function hasChanges(
     // A history that starts later has only changes since `start`.
     if (error.code === 'ERR_COMPACTED' && start !== null)
       return hasChanges(client, glob, matches, null);
-    if (error.code === 'ERR_UNKNOWN_VERB' || error.code === 'ERR_ACCESS_DENIED') return false;
+    if (error.code === 'ERR_ACCESS_DENIED') return false;
     throw error;
   }
 }

@@ -32,8 +32,6 @@ export class ConfigReporter implements PendingRequest {
   readonly #reported: Reported;
   readonly #id: string;
   #request: { readonly connection: Connection; readonly tag: number } | null = null;
-  /** False on a node that does not know the request. */
-  #isHeard = true;
   #isNodeStale = false;
   #openProbeCount = 0;
   #retryCount = 0;
@@ -76,7 +74,7 @@ export class ConfigReporter implements PendingRequest {
   #report(probeId = 0, verdict: ConfigVerdict = { problem: null }): void {
     this.#reportTimer?.cancel();
     this.#reportTimer = null;
-    if (this.#request === null || !this.#isHeard) return;
+    if (this.#request === null) return;
     const { connection, tag } = this.#request;
     connection.sendWithoutReply({
       kind: 'reportConfig',
@@ -90,17 +88,13 @@ export class ConfigReporter implements PendingRequest {
   createRequest(tag: number, connection: Connection): NativeRequest {
     const { getState, path } = this.#reported;
     this.#request = { connection, tag };
-    this.#isHeard = true;
     return { kind: 'followConfig', tag, id: this.#id, path, state: getState() };
   }
 
   onReply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'configProbe') void this.#respond(reply);
     else if (reply.kind === 'configNotice') this.#onNotice(reply.isStale);
-    else if (reply.kind === 'error' && reply.code === 'ERR_UNKNOWN_VERB') {
-      // The request stays open, so that it is sent again on the next connection.
-      [this.#isHeard, this.#isNodeStale] = [false, false];
-    } else {
+    else {
       this.#request = null;
       this.#schedule(() => this.start());
       return 'done';

@@ -130,7 +130,7 @@ export class Event extends BodyReader {
    */
   declare readonly lease?: LeaseId;
 
-  constructor(event: NativeEvent, reportsLeases: boolean) {
+  constructor(event: NativeEvent) {
     super();
     this.kind = event.kind;
     this.path = event.path;
@@ -138,6 +138,6 @@ export class Event extends BodyReader {
     this.revision = event.revision;
     this.previous = event.previous === null ? null : copyBytes(event.previous);
     if (event.by !== undefined) this.by = event.by;
-    if (reportsLeases && event.lease !== undefined) this.lease = event.lease;
+    if (event.lease !== undefined) this.lease = event.lease;
   }
 }

@@ -1,5 +1,3 @@
-import { comparePaths, type Path } from '../../core/paths/index.ts';
-
 /** One page of a listing, as of revision `at`. */
 export type Page<T> = {
   readonly at: number;
@@ -9,9 +7,9 @@ export type Page<T> = {
   readonly more: boolean;
 };
 
-/** Where a page starts: after the item with this name or path, or, for an older node, at `offset`. */
+/** Where a page starts: after the item with this name or path. */
 export type PagePosition = {
-  readonly offset: number;
+  readonly offset: 0;
   readonly after: string | null;
   readonly limit: number;
 };
@@ -46,25 +44,20 @@ export function createListing<T>(
 ): Listing<T> {
   let first: Pick<Page<T>, 'at' | 'ageMs'> | null = null;
   async function* pages(): AsyncGenerator<readonly T[], undefined, undefined> {
-    let offset = 0;
     let after = start;
     let left = limit;
     while (true) {
-      const position = { offset, after, limit: Math.min(left, pageLimit) };
+      const position = { offset: 0, after, limit: Math.min(left, pageLimit) } as const;
       const page: Page<T> = await fetch(position, first?.at ?? null);
       first ??= { at: page.at, ageMs: page.ageMs };
-      // An older node ignores `after`, and may start before it.
-      const items = (start === null ? page.items : itemsAfter(page.items, after)).slice(0, left);
+      const items = page.items.slice(0, left);
       const last = items.at(-1);
       if (last !== undefined) after = keyOf(last);
       yield items;
       left -= items.length;
-      offset += page.items.length;
       if (left === 0 || !page.more) return undefined;
     }
   }
-  const itemsAfter = (items: readonly T[], after: string | null): readonly T[] =>
-    items.filter((item) => comparePaths(keyOf(item) as Path, after as Path) > 0);
   const items = flattenPages(pages());
   return Object.defineProperties(items, {
     at: { get: () => first?.at ?? null },

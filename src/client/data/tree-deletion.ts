@@ -46,12 +46,6 @@ type DeletionStep = {
   readonly next: string | null;
 };
 
-/**
- * The command is unavailable on older nodes, before `finish-upgrade`, and to a secret that may write
- * only part of the subtree.
- */
-const fallbackCodes: readonly ErrorCode[] = ['ERR_UNKNOWN_VERB', 'ERR_ACCESS_DENIED'];
-
 /** Rejections of a transaction that mean that a file changed after it was listed. */
 const raceCodes: readonly ErrorCode[] = [
   'ERR_REV_MISMATCH',
@@ -196,7 +190,8 @@ export class TreeDeletion {
       this.#deletableRevisionMax = Math.min(this.#deletableRevisionMax, step.revision - step.count);
       return step;
     } catch (error) {
-      if (cursor !== null || !isRejection(error, fallbackCodes)) throw error;
+      // The command is unavailable to a secret that may write only part of the subtree.
+      if (cursor !== null || !isRejection(error, ['ERR_ACCESS_DENIED'])) throw error;
       this.#usesTransactionFallback = true;
       return this.#stepWithTransaction(null, isCheck);
     }

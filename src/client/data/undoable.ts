@@ -8,15 +8,14 @@ export type ChangeSize = { readonly files: number; readonly bytes: number };
 
 /** Returns the reason for which a change could not be undone, or `null` if it could. */
 export async function findUndoObstacle(
-  { backup, historyCapacity = null }: NodeHealth,
+  { backup, historyCapacity }: NodeHealth,
   measure: () => Promise<ChangeSize>,
 ): Promise<string | null> {
   // A store that hangs leaves the state unchanged.
   if (backup?.trouble === null && ['copying', 'standby'].includes(backup.state)) return null;
   const noBackup = `there is no ${backup === null ? '' : 'working '}backup`;
-  if (historyCapacity === null)
-    return `the node is too old to report what its history holds, and ${noBackup}`;
-  if (historyCapacity.changes === 0) return `the history expires too soon, and ${noBackup}`;
+  if (!historyCapacity || historyCapacity.changes === 0)
+    return `the history expires too soon, and ${noBackup}`;
   const { bytes, files } = await measure();
   const { bytes: bytesMax, changes: filesMax } = historyCapacity;
   if (filesMax !== null && files >= filesMax)

@@ -23,9 +23,6 @@ export const watchCapacity = 256;
 /** Credits are returned to the node in batches of at least this size. */
 const creditBatchMin = 64;
 
-/** The first protocol version whose events include the lease. */
-const leaseProtocolVersion = 8;
-
 type WatchPlan = {
   /** The prefix of error messages. The watch appends its current revision. */
   readonly errorPrefix: string;
@@ -206,7 +203,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
     if (sent.revision < this.#nextRevision) return;
     if (this.#plan.groupsByEntry) this.#advanceNextRevision(sent.revision);
     if (sent.revision > this.#throughRevision) return this.#end(null);
-    const event = new Event(this.#plan.prefix.strip(sent), this.#nodeReportsLeases);
+    const event = new Event(this.#plan.prefix.strip(sent));
     this.#credits -= 1;
     if (this.#plan.groupsByEntry)
       this.#openEntry.add(event, Math.min(entryEnd, this.#throughRevision));
@@ -226,16 +223,6 @@ export class Watch<Item extends Event | readonly Event[] = Event>
   get #freeCapacity(): number {
     const openCount = this.#openEntry.isEmpty ? 0 : 1;
     return this.#plan.bufferedEventsMax - this.#bufferedItems.length - openCount;
-  }
-
-  /**
-   * An older node does not report leases, and an unknown lease must not be mistaken for no lease.
-   */
-  get #nodeReportsLeases(): boolean {
-    return (
-      (this.#activeRequest?.connection.welcome.version ?? leaseProtocolVersion) >=
-      leaseProtocolVersion
-    );
   }
 
   #advanceNextRevision(next: number): void {

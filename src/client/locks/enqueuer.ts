@@ -21,8 +21,6 @@ export type Enqueued = {
   readonly predecessorRevision: number | null;
 };
 
-/** The behaviour version that added the command. */
-const enqueueVersion = 4;
 /** How long a cancelled call, or a client that is closing, waits for a response that is under way. */
 const responseWaitMs = 250;
 
@@ -48,9 +46,8 @@ export class Enqueuer {
 
   /** Returns `null` if the caller must grant the lease and create the file with separate requests. */
   async enqueue(action: string, prefix: string, options: EnqueueOptions): Promise<Enqueued | null> {
-    const { clock, connections } = this.#requests.deps;
-    const isSupported = connections.behaviourVersion >= enqueueVersion && !this.#isClosed;
-    if (checkLeaseLength(options.lengthMs, 'lengthMs') > this.#leaseLengthMsMax || !isSupported)
+    const { clock } = this.#requests.deps;
+    if (checkLeaseLength(options.lengthMs, 'lengthMs') > this.#leaseLengthMsMax || this.#isClosed)
       return null;
     return new Promise((resolve, reject) => {
       let isAbandoned = false;
@@ -92,22 +89,16 @@ export class Enqueuer {
       sizeBytes,
       onOutcomeUnknown,
     });
-    try {
-      const { lease, previous, revision } = await this.#requests.runCall(request, call);
-      this.#requests.recordRevision(revision);
-      const { firstMs, lastMs } = call.sentAt;
-      return {
-        revision,
-        // L3: any attempt may have granted the lease, so count from when the first was sent.
-        lease: this.#leases.createHeldLease(lease, lengthMs, firstMs + lengthMs, true),
-        // L4: the response to a retry may come from the session's cache, and be out of date.
-        predecessorRevision: firstMs === lastMs ? previous : null,
-      };
-    } catch (error) {
-      // The client has switched to a node that has not applied the upgrade yet.
-      if (error instanceof ClusterError && error.code === 'ERR_UNKNOWN_VERB') return null;
-      throw error;
-    }
+    const { lease, previous, revision } = await this.#requests.runCall(request, call);
+    this.#requests.recordRevision(revision);
+    const { firstMs, lastMs } = call.sentAt;
+    return {
+      revision,
+      // L3: any attempt may have granted the lease, so count from when the first was sent.
+      lease: this.#leases.createHeldLease(lease, lengthMs, firstMs + lengthMs, true),
+      // L4: the response to a retry may come from the session's cache, and be out of date.
+      predecessorRevision: firstMs === lastMs ? previous : null,
+    };
   }
 }
 

@@ -109,7 +109,7 @@ export class ConnectionManager {
   #lastFailure: ClusterError | null = null;
   /** The address whose rejection `#lastFailure` is. */
   #rejectedBy: string | null = null;
-  #behaviourVersion = 0;
+  #hasConnected = false;
   #welcomeRevision = 0;
 
   constructor(deps: ConnectionManagerDeps, options: ConnectionManagerOptions) {
@@ -155,9 +155,8 @@ export class ConnectionManager {
     return this.#connection?.progressAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** The cluster's behaviour version when the client last connected, or 0 if it is unknown. */
-  get behaviourVersion(): number {
-    return this.#behaviourVersion;
+  get hasConnected(): boolean {
+    return this.#hasConnected;
   }
 
   /** The revision of the node when the client last connected, or 0 if it is unknown. */
@@ -402,8 +401,8 @@ export class ConnectionManager {
     const { boot, clusterId, clusterName, epoch, epochId, members, nodeId: node } = welcome;
     this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
     this.#connection = connection;
-    this.#behaviourVersion = welcome.behaviourVersion ?? 0;
-    this.#welcomeRevision = welcome.revision ?? 0;
+    this.#hasConnected = true;
+    this.#welcomeRevision = welcome.revision;
     this.#failedDialRounds = 0;
     this.#lastFailure = this.#rejectedBy = null;
     this.#reportedFirstFailure = 'connected';

@@ -33,11 +33,6 @@ type CallOverrides<Kind extends RequestKind> = Pick<
   readonly defaultTimeoutMs?: number;
 };
 
-/** The behaviour version from which the cluster records the ids of changes. */
-const changeTagsVersion = 6;
-/** The behaviour version from which it also records their purposes. */
-const changePurposesVersion = 8;
-
 /** Sends the requests of one client, and tracks the highest revision in their responses. */
 export class Requests {
   readonly deps: Required<CallDeps>;
@@ -96,14 +91,10 @@ export class Requests {
     return this.#getCurrentChange?.()?.changeId ?? null;
   }
 
-  get recordsPurposes(): boolean {
-    return this.deps.connections.behaviourVersion >= changePurposesVersion;
-  }
-
-  /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
+  /** Returns a new id, or `null` until the client has connected. */
   createChangeId(): string | null {
     const { connections, prng } = this.deps;
-    if (connections.behaviourVersion < changeTagsVersion) return null;
+    if (!connections.hasConnected) return null;
     const revision = Math.max(this.#highestSeenRevision, connections.welcomeRevision);
     return formatChangeId(revision, prng.below(changeNonceLimit));
   }

@@ -25,7 +25,7 @@ export class RollbackCheck {
     if (!this.#isRunning) void this.#run();
   };
 
-  /** An older node does not report its revision. */
+  /** A node that is still joining reports revision 0. */
   get #isNodeBehind(): boolean {
     const { welcomeRevision } = this.#requests.deps.connections;
     return welcomeRevision > 0 && welcomeRevision < this.#requests.highestSeenRevision;

@@ -20,7 +20,6 @@ export function evaluateBackup(copier: CopierHealth): BackupCondition {
   const { state, behindMs, newestMs, proofTrouble, trouble } = copier;
   if (state === 'stopped' || state === 'failing') return state;
   if (proofTrouble !== null) return 'unrestorable';
-  // Nodes of 0.2.0 do not report an overdue upload as a problem.
   if (trouble !== null || behindMs >= limits.backupTakeoverMs) return 'behind';
   if (state !== 'copying') return state;
   return newestMs === null ? 'starting' : 'current';

@@ -6,14 +6,11 @@ import {
   isMember,
   type LeaseId,
   leaseId,
-  noLease,
-  noSession,
   unreachable,
   utf8,
 } from '../../base/index.ts';
 import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
-import { authorize, changesEtcdAuth, userDenied } from './auth/authorize.ts';
-import { noAuthorship } from './authors.ts';
+import { authorize, userDenied } from './auth/authorize.ts';
 import { deleteTreeStep } from './commands/delete-tree.ts';
 import { createQueueEntry } from './commands/enqueue.ts';
 import { createCounter } from './commands/expiring-count.ts';
@@ -24,11 +21,12 @@ import { replyWithoutRunning, saveReply } from './commands/sessions.ts';
 import { takeKeys } from './commands/take-keys.ts';
 import { applyTransaction } from './commands/transaction.ts';
 import { Draft } from './draft.ts';
+import { readAtVersion } from './earlier-rules.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { isMirroredLease } from './etcd/mirror-state.ts';
 import { mirrorIsReadOnly } from './etcd/native-writes.ts';
 import { compactToLimit } from './etcd/state.ts';
-import { type EtcdAction, type EtcdOutcome, isMirrorAction } from './etcd/types.ts';
+import type { EtcdOutcome } from './etcd/types.ts';
 import { noLeasedFiles } from './lease.ts';
 import {
   hasLeaseCapacity,
@@ -47,22 +45,12 @@ import {
   type Change,
   type Command,
   type CommandEnvelope,
-  changePurposesVersion,
-  changeTagsVersion,
-  deadlinesVersion,
-  deleteTreeVersion,
-  diskValuesVersion,
   type Event,
-  enqueueVersion,
-  etcdMirrorVersion,
-  etcdUsersVersion,
-  etcdVersion,
-  expiringCountVersion,
   isExpiringCount,
   leaseReserveVersion,
   newestVersion,
+  oldestServedVersion,
   type Reply,
-  sessionsVersion,
 } from './types.ts';
 
 /** The result of applying a change. The previous state remains valid and unchanged. */
@@ -108,29 +96,19 @@ function applyEnvelope(
   change: Change,
   given: CommandEnvelope,
 ): ApplyResult | Steps<ApplyResult> {
-  const { behaviourVersion } = state;
-  if (given.command.kind === 'takeKeys' && behaviourVersion < authorsVersion) {
-    // Earlier releases decode this command as unreadable, so it must produce the same state here.
-    const reason = badMutation('This cluster gives keys from `doozer finish-upgrade` on');
-    return refuse(state, change, toUnreadable(given), { ...reason, code: 'ERR_UNKNOWN_VERB' });
-  }
-  const isReadable =
-    (given.by === null || behaviourVersion >= authorsVersion) &&
-    (given.changeTag === undefined || behaviourVersion >= changeTagsVersion) &&
-    (typeof given.changeTag !== 'object' || behaviourVersion >= changePurposesVersion) &&
-    (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
-    (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
-    (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&
-    (behaviourVersion >= expiringCountVersion || !isExpiringCount(given.command)) &&
-    (behaviourVersion >= etcdUsersVersion || !changesEtcdAuth(given.command)) &&
-    (given.command.kind !== 'etcd' || behaviourVersion >= getFirstVersion(given.command.action));
-  const envelope = isReadable ? given : toUnreadable(given);
+  if (state.behaviourVersion >= oldestServedVersion) return applyReadable(state, change, given);
+  const { envelope, refusal } = readAtVersion(given, state.behaviourVersion);
+  return refusal === null
+    ? applyReadable(state, change, envelope)
+    : refuse(state, change, envelope, refusal);
+}
+
+function applyReadable(
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+): ApplyResult | Steps<ApplyResult> {
   const { command } = envelope;
-  const needsSessions = envelope.session !== 0 || requiresSessionsVersion(command);
-  if (needsSessions && behaviourVersion < sessionsVersion) {
-    const reason = badMutation(`The cluster follows behaviour version ${behaviourVersion}`);
-    return refuse(state, change, envelope, { ...reason, code: 'ERR_UNKNOWN_VERB' });
-  }
   const draft = new Draft(state, envelope);
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
@@ -144,12 +122,6 @@ function applyEnvelope(
   if ('guard' in command && isQuotaFile(command.path))
     return finishQuotaChange(draft, state, change, envelope, outcome);
   return finishCommand(draft, state, change, envelope, outcome);
-}
-
-function getFirstVersion(action: EtcdAction): number {
-  if (action.kind === 'txn') return etcdVersion;
-  if (isMirrorAction(action)) return etcdMirrorVersion;
-  return action.kind === 'dropHistory' ? diskValuesVersion : etcdVersion;
 }
 
 type SteppedCommand = Extract<Command, { kind: 'etcd' | 'transaction' | 'revoke' | 'expire' }>;
@@ -229,36 +201,12 @@ function finishCommand(
   return finish(draft, state, change, withSettings(state, envelope.command), outcome);
 }
 
-/**
- * Returns what earlier releases decode from an envelope that has a later field or an unknown command.
- */
-const toUnreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
-  ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship },
-  command: { kind: 'unreadable' },
-});
-
 function withSettings(state: TreeState, command: Command): TreeState {
   if (command.kind === 'found') return withBootstrapSettings(state, command);
   if (command.kind !== 'raiseVersion') return state;
   const { behaviourVersion } = command;
   return behaviourVersion > state.behaviourVersion ? { ...state, behaviourVersion } : state;
 }
-
-const requiresSessionsVersion = (command: Command): boolean => {
-  switch (command.kind) {
-    case 'create':
-    case 'count':
-    case 'transaction':
-    case 'grant':
-    case 'revoke':
-    case 'expire':
-      return true;
-    case 'set':
-      return (command.lease ?? noLease) !== noLease;
-    default:
-      return false;
-  }
-};
 
 /** Rejects the command: discards its partial changes and records only the reason. */
 function refuse(

@@ -113,6 +113,7 @@ export type { Lease, Session } from './lease.ts';
 export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';
 export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
+export { findRaiseObstacle, isBelowServedVersion } from './old-data.ts';
 export {
   findExceededDirectory,
   hiddenQuotaRefusal,
@@ -198,7 +199,6 @@ export type {
 } from './types.ts';
 export {
   authorsVersion,
-  busyHistoryVersion,
   changePurposesVersion,
   changeTagsVersion,
   compactKeysVersion,
@@ -216,9 +216,8 @@ export {
   laterLimits,
   leaseReserveVersion,
   newestVersion,
-  rosterVersion,
+  oldestServedVersion,
   sessionsVersion,
-  sparseHistoryVersion,
 } from './types.ts';
 export {
   commandGrowth,

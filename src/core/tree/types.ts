@@ -227,8 +227,6 @@ export const leaseReserveVersion = 5;
 export const diskValuesVersion = 5;
 /** The behaviour version that lifted the limits on etcd deletes and leases, and raised those on requests. */
 export const largeEtcdRequestsVersion = 5;
-/** The behaviour version from which every possible leader acts on /ctl/roster. */
-export const rosterVersion = 5;
 /** The behaviour version that added etcd's users and roles. */
 export const etcdUsersVersion = 5;
 /** The behaviour version from which a command records the change or the connection that sent it. */
@@ -239,16 +237,14 @@ export const compactKeysVersion = 6;
 export const etcdMirrorVersion = 6;
 /** The behaviour version that added the `lengthMs` of a `count`. */
 export const expiringCountVersion = 7;
-/** The behaviour version from which a saved history may have gaps, which earlier releases cannot read. */
-export const sparseHistoryVersion = 7;
 /** The behaviour version from which a watch can resume at the first revision of a mirror of an empty etcd. */
 export const emptyMirrorVersion = 7;
 /** The behaviour version from which a change records its purpose. */
 export const changePurposesVersion = 8;
 /** The behaviour version that added the quotas of directories. */
 export const directoryQuotasVersion = 8;
-/** The behaviour version from which a saved history may omit versions of busy files. */
-export const busyHistoryVersion = 8;
+/** Earlier behaviour versions are only replayed. A cluster raises itself to this one. */
+export const oldestServedVersion = 8;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 8;
 

@@ -32,8 +32,6 @@ export type PastChangesQuery = {
   readonly allowsGaps?: boolean | undefined;
   /** With `allowsGaps`, the scan may also start before a gap in a matching busy file. */
   readonly allowsBusyGaps?: boolean | undefined;
-  /** Treats every gap as matching, so that the history starts at the same revision for all globs. */
-  readonly avoidsAllBusyGaps?: boolean;
   readonly mayRead?: (path: Path) => boolean;
 };
 
@@ -107,9 +105,8 @@ const findGapsEnd = (gaps: readonly BusyGap[]): number =>
 
 function* scanMatchingGaps(
   gaps: Iterable<BusyGap>,
-  { avoidsAllBusyGaps, glob, mayRead }: PastChangesQuery,
+  { glob, mayRead }: PastChangesQuery,
 ): Scan<BusyGap[]> {
-  if (avoidsAllBusyGaps) return [...gaps];
   const matching: BusyGap[] = [];
   for (const gap of gaps) {
     if (glob.matches(gap.path) && mayRead?.(gap.path) !== false) matching.push(gap);

@@ -8,15 +8,12 @@ import {
   AuthorWriter,
   ByteReader,
   ByteWriter,
-  busyHistoryVersion,
-  changeTagsVersion,
   eventFiles,
   type File,
   noAuthorship,
   SlabAllocator,
   StoredEvent,
   StoredFile,
-  sparseHistoryVersion,
   type TreeState,
 } from '../tree/index.ts';
 import { type BusyGap, BusyGaps, type SourcedEvent } from './busy-gaps.ts';
@@ -31,10 +28,10 @@ const blockKinds = {
   sparseEvents: 4,
   sparseEventsWithGaps: 5,
 } as const;
-/** Added to the kind of a block whose records end with a tag. Releases up to 0.4.0 cannot read those. */
+/** Added to the kind of a block whose records end with a tag. Only early releases omitted it. */
 const tagsFlag = 0x10;
 const eventKinds = ['set', 'delete', 'nop'] as const;
-/** Added to the kind of a routine event. Releases up to 0.5.0 cannot read those. */
+/** Added to the kind of a routine event. */
 const routineFlag = 0x10;
 /** A block ends at either size, so that encoding it takes about a millisecond. */
 const blockBytes = 512 * 1024;
@@ -53,14 +50,13 @@ export function* listHistoryBlocks(
   bytesMax: number,
 ): Generator<HistoryBlock, void> {
   const writer = new ByteWriter();
-  const hasTags = history.current.behaviourVersion >= changeTagsVersion;
   const createBlock: BlockFactory = (kind, revision, files, writeRecords) => ({
     files,
     encode: () => {
       writer.clear();
-      writer.byte(blockKinds[kind] | (hasTags ? tagsFlag : 0));
+      writer.byte(blockKinds[kind] | tagsFlag);
       writer.varint(revision);
-      writeRecords(writer, new AuthorWriter(), hasTags ? new TagWriter() : null);
+      writeRecords(writer, new AuthorWriter(), new TagWriter());
       return writer.toBytes();
     },
   });
@@ -74,7 +70,7 @@ type BlockFactory = (
   kind: keyof typeof blockKinds,
   latestRevision: number,
   files: readonly File[],
-  writeRecords: (writer: ByteWriter, authors: AuthorWriter, tags: TagWriter | null) => void,
+  writeRecords: (writer: ByteWriter, authors: AuthorWriter, tags: TagWriter) => void,
 ) => HistoryBlock;
 
 function* listCommitBlocks(
@@ -90,7 +86,7 @@ function* listCommitBlocks(
         if (commit === null) return;
         writer.varint(commit.treeRevision);
         authors.write(writer, commit);
-        tags?.write(writer, commit.tag);
+        tags.write(writer, commit.tag);
       }
     });
   }
@@ -102,8 +98,6 @@ function* listEventBlocks(
   bytesMax: number,
   createBlock: BlockFactory,
 ): Generator<HistoryBlock, void> {
-  const hasSparse = history.current.behaviourVersion >= sparseHistoryVersion;
-  const mayOmit = history.current.behaviourVersion >= busyHistoryVersion;
   const { notableBytes } = history;
   let [revision, bytes, droppableBytes] = [latest, 0, 0];
   let isFull = false;
@@ -116,8 +110,8 @@ function* listEventBlocks(
       const event = history.eventAt(revision);
       if (!(event instanceof StoredEvent)) return;
       const size = estimateRetainedEvent(event);
-      const isRoutine = hasSparse && history.isRoutineAt(revision);
-      const isBusy = mayOmit && history.isBusyAt(revision);
+      const isRoutine = history.isRoutineAt(revision);
+      const isBusy = history.isBusyAt(revision);
       if (isRoutine || isBusy) droppableBytes += size;
       // Unlike in memory, the events of readable revisions count. They must not displace the sparse ones.
       const olderNotableBytes = Math.max(0, notableBytes - (bytes + size - droppableBytes));
@@ -135,13 +129,13 @@ function* listEventBlocks(
     yield createBlock('events', first, listFiles(records), (writer, authors, tags) => {
       for (const { event, isRoutine, source } of records) {
         writeEvent(writer, authors, event, isRoutine);
-        tags?.writeSource(writer, source, event.revision);
+        tags.writeSource(writer, source, event.revision);
       }
     });
   }
   const startSeconds = findSecondsThrough(history, revision);
   yield createBlock('start', revision, [], (writer) => writer.varint(startSeconds));
-  if (hasSparse) yield* listSparseBlocks(history, revision, bytesMax - bytes, createBlock);
+  yield* listSparseBlocks(history, revision, bytesMax - bytes, createBlock);
 }
 
 /** Measures the events that precede `revision` in its log entry. */
@@ -191,7 +185,7 @@ function* listSparseBlocks(
       for (const { event, source } of records) {
         writer.varint(first - event.revision);
         writeEvent(writer, authors, event, false);
-        tags?.writeSource(writer, source, event.revision);
+        tags.writeSource(writer, source, event.revision);
       }
     });
     through = start;
@@ -201,28 +195,23 @@ function* listSparseBlocks(
 
 /** Reads one block's events, from revision `through` back to the one after `start`. */
 function readSparseRange(history: History, through: number, bytesMax: number) {
-  const { current, sparse } = history;
-  const mayOmit = current.behaviourVersion >= busyHistoryVersion;
+  const { sparse } = history;
   const knownGaps = sparse.listBusyGaps();
-  // An earlier release would not notice a gap, so its history must start after them.
-  const floor = Math.max(
-    sparse.startRevision,
-    ...(mayOmit ? [] : knownGaps.map(({ last }) => last)),
-  );
+  const floor = sparse.startRevision;
   const [records, gaps] = [[] as SourcedEvent[], new BusyGaps()];
   let next = history.findNotableEvent(through);
   let bytes = 0;
   for (let count = 0; count < blockRecordsMax && bytes < blockBytes; count++) {
     if (next === null || next.event.revision <= floor) break;
     const { revision } = next.event;
-    const record = mayOmit && history.isBusyAt(revision) ? gaps.addEvent(next) : next;
+    const record = history.isBusyAt(revision) ? gaps.addEvent(next) : next;
     bytes += record === null ? 0 : estimateRetainedEvent(record.event);
     if (bytes > bytesMax) break;
     if (record !== null) records.push(record);
     next = history.findNotableEvent(revision - 1);
   }
   const start = Math.max(floor, next?.event.revision ?? 0);
-  const floorSeconds = floor === sparse.startRevision ? sparse.startSeconds : history.startSeconds;
+  const floorSeconds = sparse.startSeconds;
   const startSeconds = next?.event.revision === start ? next.event.wallSeconds : floorSeconds;
   for (const { first, last, path } of knownGaps)
     if (last > start && first <= through) gaps.add({ path, first, last: Math.min(last, through) });

@@ -17,14 +17,14 @@ export type PeerEvents = {
    */
   readonly createHandshakeReport: (peer: NodeId, isLinkedElsewhere: boolean) => Uint8Array;
   /**
-   * Handles the handshake report from `peer` at `address`. `report` is `null` if the peer's version
-   * does not send one. Returns a reason to reject the link, or `null` to accept it.
+   * Handles the handshake report from `peer` at `address`. Returns a reason to reject the link, or
+   * `null` to accept it.
    */
   readonly onHandshakeReport: (
     peer: NodeId,
     address: string,
     isLinkedElsewhere: boolean,
-    report: Uint8Array | null,
+    report: Uint8Array,
   ) => string | null;
 };
 

@@ -83,23 +83,9 @@ export const withDefault = <T>(
   isOmitted: (value) => value === defaultValue,
 });
 
-/** A trailing field that is omitted before protocol version `since`. */
-export const sinceVersion = <T>(
-  since: number,
-  part: MsgpackCodec<T>,
-): TrailingMsgpackCodec<T | null> => ({
-  ...withDefault(null, orNull(part)),
-  isOmitted: (_, { version }) => version < since,
-});
-
-/** A last field that is omitted if it is `undefined`, and before protocol version `since`. */
-export const optionalSince = <T>(
-  since: number,
-  part: MsgpackCodec<T>,
-): TrailingMsgpackCodec<T | undefined> => ({
-  ...withDefault(undefined, part as MsgpackCodec<T | undefined>),
-  isOmitted: (value, { version }) => value === undefined || version < since,
-});
+/** A last field that is omitted if it is `undefined`. */
+export const optional = <T>(part: MsgpackCodec<T>): TrailingMsgpackCodec<T | undefined> =>
+  withDefault(undefined, part as MsgpackCodec<T | undefined>);
 
 export const list = <T>(
   { write, read }: MsgpackCodec<T>,

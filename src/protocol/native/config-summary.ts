@@ -140,7 +140,6 @@ export function describeHolders({ programs }: ConfigSurvey): Map<string, string>
   );
   const textByPath = new Map<string, string>();
   for (const { id, name, path, verdict } of programs) {
-    // A node of 0.8.0 lists the programs that follow the path instead, whose ids have no space.
     const [, host, pid] = /^(.*) (\d+)$/.exec(id) ?? [];
     if (pid === undefined || (verdict === 'silent' && connected.has(path))) continue;
     const doubt = verdict === 'silent' ? ' (last known)' : '';

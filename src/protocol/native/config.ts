@@ -6,7 +6,7 @@ import {
   flag,
   list,
   type MsgpackCodec,
-  optionalSince,
+  optional,
   orNull,
   record,
   text,
@@ -83,8 +83,7 @@ export const configFiles = list(
   limits.requestItemsMax,
 );
 
-export const unreadSettings = optionalSince(
-  16,
+export const unreadSettings = optional(
   list(record({ setting: text, similar: orNull(text) }), limits.configProblemCharsMax),
 );
 

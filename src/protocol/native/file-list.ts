@@ -12,7 +12,7 @@ const plainFileList = list(fileCodec);
 
 export const fileList: MsgpackCodec<readonly NativeFile[]> = {
   write(to, files) {
-    if (to instanceof ReplyWriter && to.version >= 7) writeFiles(to, files);
+    if (to instanceof ReplyWriter) writeFiles(to, files);
     else plainFileList.write(to, files);
   },
   read: (from) => from.decodeInList(() => readFiles(from)),

@@ -1,4 +1,10 @@
-import { ClusterError, type ErrorCode, isErrorCode, limits } from '../../base/index.ts';
+import {
+  ClusterError,
+  type ErrorCode,
+  isErrorCode,
+  limits,
+  tooOldAdvice,
+} from '../../base/index.ts';
 import {
   bootNumber,
   clusterId,
@@ -6,9 +12,8 @@ import {
   list,
   type MsgpackCodec,
   nodeId,
-  optionalSince,
+  optional,
   orNull,
-  sinceVersion,
   text,
   unpack,
   whole,
@@ -23,45 +28,9 @@ import { memberAddress } from './values.ts';
  * and are matched by `tag`, an integer that the client chooses and that is unique among its pending
  * requests.
  *
- * A connection uses the lower of the two sides' newest versions:
- *
- * - 4: the first released version.
- * - 5: `health` reports commit progress, lagging members, sync latency and the clock.
- * - 6: `health` reports the backup.
- * - 7: authors of files and events; `finishUpgrade`, and whether it is pending in `health`.
- * - 8: events carry the file's lease.
- * - 9: replicas, which forward writes.
- * - 10: `health` reports users of old secrets; listing client connections.
- * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`;
- *   `enqueue`, and the behaviour version in the welcome.
- * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
- * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
- *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
- * - 14: a watch can ask where the log entries of its events end; `expiringCount`; `history` with gaps;
- *   scope ids; implies support for behaviour version 7.
- * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
- *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections;
- *   `usage` reports the bytes that are only on disk, and `health` includes warnings;
- *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; `revoke` can check
- *   that a file is gone; implies support for behaviour version 8.
- * - 16: programs report the settings that they do not read.
- * - 17: `health` has a warning about the backup's set-up;
- *   the hello names the client's process, and a survey can ask for the holders of leases.
+ * A connection uses the lower of the two sides' newest versions.
  */
-export const nativeProtocol = { newest: 17, oldest: 4 } as const;
-
-/** The first version with `after` and empty pages. */
-export const resumablePagesVersion = 11;
-/** The first version in which `cancel` can suppress the error of the cancelled request. */
-export const quietCancelVersion = 11;
-/** The first version in which a watch can ask where entries end. */
-export const entryEndsVersion = 14;
-/** The first version in which a walk reports, and a watch can require, a scope id. */
-export const scopeIdsVersion = 14;
-/** The first version in which a write can name its change. */
-export const changeIdsVersion = 13;
-/** The first version in which a change can state its purpose. */
-export const purposesVersion = 15;
+export const nativeProtocol = { newest: 17, oldest: 17 } as const;
 
 /** The first field of both hellos, so that other protocols are not mistaken for this one. */
 const magic = 'doozer';
@@ -79,7 +48,7 @@ const clientHello = fields({
   /** The client's name and version, for display. */
   client: text,
   /** The client's host name and pid, with a space between them. */
-  process: optionalSince(17, text),
+  process: optional(text),
 });
 export type ClientHello = ReturnType<typeof clientHello.read>;
 
@@ -102,7 +71,9 @@ const supportedVersion: MsgpackCodec<number> = {
     if (version >= oldest && version <= newest) return version;
     throw new ClusterError(
       'ERR_BAD_FRAME',
-      `Unsupported native protocol version ${version}: this client supports ${oldest} to ${newest}`,
+      version < oldest
+        ? `The node is too old (native protocol ${version}); ${tooOldAdvice}`
+        : `Unsupported native protocol version ${version}: this client supports up to ${newest}`,
     );
   },
 };
@@ -122,9 +93,9 @@ const welcome = fields({
   /** Empty in the cluster's first epoch. */
   epochId: text,
   /** The cluster's behaviour version, as far as this node has applied the log. */
-  behaviourVersion: sinceVersion(11, whole),
+  behaviourVersion: whole,
   /** The revision that this node has applied. */
-  revision: optionalSince(changeIdsVersion, whole),
+  revision: whole,
 });
 
 /**

@@ -31,7 +31,6 @@ export {
   encodeClientHello,
   encodeServerHello,
   nativeProtocol,
-  resumablePagesVersion,
 } from './hello.ts';
 export { type ConnectionPurpose, parsePurpose, purposeHeader } from './purpose.ts';
 export type { NativeReply } from './replies.ts';

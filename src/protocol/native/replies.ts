@@ -9,19 +9,17 @@ import {
   list,
   nodeId,
   oneOf,
-  optionalSince,
+  optional,
   orNull,
   record,
   revision,
   signed,
-  sinceVersion,
   text,
   unpack,
   whole,
 } from './codecs.ts';
 import { configFiles, configPrograms, uncheckedNodes } from './config.ts';
 import { fileList } from './file-list.ts';
-import { entryEndsVersion, scopeIdsVersion } from './hello.ts';
 import {
   by,
   clockPair,
@@ -51,7 +49,7 @@ import {
  */
 const read = { tag: whole, at: revision };
 const ageMs = orNull(whole);
-const isGone = optionalSince(15, flag);
+const isGone = optional(flag);
 
 const tag = whole;
 
@@ -145,7 +143,7 @@ const kinds = {
     more: flag,
     ageMs,
     /** Identifies the read permissions that filtered this page. Absent means 0, which is unrestricted. */
-    scopeId: optionalSince(scopeIdsVersion, whole),
+    scopeId: optional(whole),
   }),
   /** Reply to `wait`. */
   event: kind(7, { tag, event }),
@@ -159,7 +157,7 @@ const kinds = {
     progress: revision,
     events: list(event),
     /** The last revision of each event's log entry. Absent unless requested, or if each event ends its entry. */
-    entryEnds: optionalSince(entryEndsVersion, list(revision)),
+    entryEnds: optional(list(revision)),
   }),
   status: kind(9, { tag, report }),
   /**
@@ -204,11 +202,10 @@ const kinds = {
     nodeId,
     belongs: flag,
     seeds: list(text, limits.votersMax),
-    etcdSnapshot: sinceVersion(12, text),
-    seedVote: sinceVersion(13, text),
-    etcdDigest: sinceVersion(13, text),
-    seedReport: optionalSince(
-      15,
+    etcdSnapshot: orNull(text),
+    seedVote: orNull(text),
+    etcdDigest: orNull(text),
+    seedReport: optional(
       record({
         address: text,
         count: whole,
@@ -231,9 +228,9 @@ const kinds = {
     lineage: orNull(lineage),
     leads: flag,
     /** The leader, if known. */
-    leader: sinceVersion(9, nodeId),
+    leader: orNull(nodeId),
     /** The replicas that relayed the log, starting with this node. */
-    via: sinceVersion(9, list(nodeId)),
+    via: orNull(list(nodeId)),
   }),
   /**
    * Sent repeatedly for `state`, until all `size` bytes are transferred. The first chunk carries
@@ -285,10 +282,9 @@ const kinds = {
     after: whole,
     through: whole,
     changes: list(pastChange),
-    completeAfter: optionalSince(14, whole),
-    reader: optionalSince(14, record({ name: text, address: text })),
-    busy: optionalSince(
-      15,
+    completeAfter: whole,
+    reader: record({ name: text, address: text }),
+    busy: optional(
       record({
         gaps: list(record({ path: text, first: whole, last: whole })),
         writes: list(

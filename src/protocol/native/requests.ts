@@ -11,7 +11,7 @@ import {
   logIndex,
   nodeId,
   oneOf,
-  optionalSince,
+  optional,
   orNull,
   sessionId,
   signed,
@@ -23,15 +23,7 @@ import {
   withDefault,
 } from './codecs.ts';
 import { configFiles, configState, unreadSettings } from './config.ts';
-import {
-  changeIdsVersion,
-  entryEndsVersion,
-  nativeProtocol,
-  purposesVersion,
-  quietCancelVersion,
-  resumablePagesVersion,
-  scopeIdsVersion,
-} from './hello.ts';
+import { nativeProtocol } from './hello.ts';
 import { pack } from './packer.ts';
 import { change, changePurpose, compare, level, lineage, operation, position } from './values.ts';
 
@@ -51,22 +43,22 @@ export type InSession = RecordOf<typeof inSession>;
 
 const tag = whole;
 
-/** The last item that the client received. It replaces `offset`, which only older nodes use. */
+/** The last item that the client received. If it is set, the node ignores `offset`. */
 const after: TrailingMsgpackCodec<string | null> = {
   ...withDefault(null, orNull(text)),
-  isOmitted: (value, { version }) => (value ?? null) === null || version < resumablePagesVersion,
+  isOmitted: (value) => (value ?? null) === null,
 };
 
 /** If true, the node sends no ERR_CANCELLED for the cancelled request. */
 const isQuiet: TrailingMsgpackCodec<boolean> = {
   ...withDefault(false, flag),
-  isOmitted: (value, { version }) => !value || version < quietCancelVersion,
+  isOmitted: (value) => !value,
 };
 
 /** The id of the change that a write belongs to. */
-const changeId = optionalSince(changeIdsVersion, text);
+const changeId = optional(text);
 /** Ignored without an id. */
-const purpose = optionalSince(purposesVersion, changePurpose);
+const purpose = optional(changePurpose);
 const inChange = { changeId, purpose };
 
 /**
@@ -128,9 +120,9 @@ const requests = {
     from: signed,
     credits: whole,
     previous: withDefault(false, flag),
-    marksEntries: optionalSince(entryEndsVersion, flag),
+    marksEntries: optional(flag),
     /** Ends the watch with ERR_COMPACTED unless this is the client's scope id. Requires `marksEntries`. */
-    scopeId: optionalSince(scopeIdsVersion, whole),
+    scopeId: optional(whole),
   }),
   /**
    * Grants `more` credits to the `watch` or `state` request `tag`. It has no reply, and is ignored
@@ -177,7 +169,7 @@ const requests = {
    * Ends a lease and deletes its files. `path` does not affect the write: it asks whether that file
    * is gone afterwards.
    */
-  revoke: kind(23, { tag, lease: leaseId, ...inSession, path: optionalSince(15, text) }),
+  revoke: kind(23, { tag, lease: leaseId, ...inSession, path: optional(text) }),
   /**
    * Renews up to `limits.keepAliveLeasesMax` leases. With `renew` false, it only queries their
    * remaining time.
@@ -271,8 +263,8 @@ const requests = {
     unit: enumOf(['revision', 'etcdRevision', 'time', 'oldest']),
     after: whole,
     includesBodies: flag,
-    allowsGaps: optionalSince(14, flag),
-    allowsBusyGaps: optionalSince(15, flag),
+    allowsGaps: optional(flag),
+    allowsBusyGaps: optional(flag),
   }),
   /** Returns a page of this node's lost values. See `LostValuesQuery`. */
   lostValues: kind(43, { tag, recheck: enumOf(['none', 'lost', 'all']), from: whole }),
@@ -307,7 +299,7 @@ const requests = {
     revision: whole,
     waitMs: whole,
     hopsLeft: orNull(whole),
-    isForLeases: optionalSince(17, flag),
+    isForLeases: optional(flag),
   }),
   /** Returns the quotas of the directories that the client may read in full. */
   quotas: kind(48, { tag }),

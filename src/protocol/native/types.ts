@@ -42,7 +42,7 @@ export type MemberChange =
       readonly out: NodeId;
       readonly in: NodeId;
       readonly keep: boolean;
-      /** With `keep`, whether `out` is parked. It is by default, and always by a leader before 0.7.0. */
+      /** With `keep`, whether `out` is parked. It is by default. */
       readonly park?: boolean | undefined;
     }
   | { readonly kind: 'setAddress'; readonly id: NodeId; readonly address: string };
@@ -238,11 +238,8 @@ export type UsageEntry = {
   readonly valueBytes: number;
   /** The bytes that count towards the quotas: values, paths and overhead. */
   readonly bytes: number;
-  /**
-   * The part of `bytes` that counts only towards the disk quota, if the cluster has one. Absent if the
-   * node runs 0.6.0 or earlier.
-   */
-  readonly diskOnlyBytes?: number | undefined;
+  /** The part of `bytes` that counts only towards the disk quota, if the cluster has one. */
+  readonly diskOnlyBytes: number;
 };
 
 /** The quota of a directory, and what it holds. A maximum is `null` if it is not set. */
@@ -283,13 +280,10 @@ export type HistoryPage = {
   readonly after: number;
   readonly through: number;
   readonly changes: readonly PastChange[];
-  /**
-   * No change after this revision is omitted. It exceeds `after` only with `allowsGaps`. Absent if the
-   * node is too old to omit any.
-   */
-  readonly completeAfter?: number | undefined;
-  /** The author that the node would record for this client. Absent if the node is too old. */
-  readonly reader?: Omit<WrittenBy, 'time'> | undefined;
+  /** No change after this revision is omitted. It exceeds `after` only with `allowsGaps`. */
+  readonly completeAfter: number;
+  /** The author that the node would record for this client. */
+  readonly reader: Omit<WrittenBy, 'time'>;
   /** Present only with `allowsBusyGaps`, if versions of selected files are missing after `after`. */
   readonly busy?:
     | {
@@ -324,12 +318,12 @@ export type PastChange = {
     readonly created: number;
     readonly isLeased: boolean;
     readonly body: Uint8Array | null;
-    /** The revision that wrote it. 0 if it is unknown, and absent if the node is too old. */
+    /** The revision that wrote it. 0 if it is unknown. */
     readonly revision?: number | undefined;
   } | null;
   /**
    * The request that made the change. `tag` is the id of its command or bulk call, or else a number
-   * for its connection. Absent for the cluster's own changes, and before behaviour version 6.
+   * for its connection. Absent for the cluster's own changes, and in the data of early releases.
    */
   readonly source?: WriteSource | undefined;
 };
@@ -482,39 +476,36 @@ export type NodeHealth = {
   readonly upgradeWaits: boolean | null;
   /** `null` if the node is a member rather than a replica. */
   readonly replica: ReplicaHealth | null;
-  /**
-   * Up to 100 of the replicas that are currently reading this node's log. `null` if the node is too
-   * old to report them.
-   */
+  /** Up to 100 of the replicas that are currently reading this node's log. */
   readonly replicas: readonly ReplicaReader[] | null;
   /** `null` if the node accepts no old secrets, or the caller is not an operator. */
   readonly oldSecrets: readonly OldSecret[] | null;
-  /** `null` if the node runs a release without a memory quota. */
-  readonly memory?: MemoryHealth | null;
+  /** The size of the data that counts towards the memory quota. */
+  readonly memory: MemoryHealth | null;
   /** The etcd revisions that can be read, and the size of that history. `null` unless the etcd API is enabled. */
-  readonly etcd?: {
+  readonly etcd: {
     readonly revision: number;
     readonly compactRevision: number;
     readonly historyBytes: number;
     readonly historyBytesMax: number;
   } | null;
   /** The size of all data, including the values on disk. `null` if the memory quota counts those too. */
-  readonly disk?: MemoryHealth | null;
+  readonly disk: MemoryHealth | null;
   /** When the oldest etcd revision was written, in Unix milliseconds. `null` unless the history is at a limit. */
-  readonly etcdHistoryCutoffMs?: number | null;
+  readonly etcdHistoryCutoffMs: number | null;
   /**
    * How much the node's history retains for an undo. `changes` is `null` unless `--history` is a
    * number of revisions, or under ten minutes, which gives 0.
    */
-  readonly historyCapacity?: { readonly bytes: number; readonly changes: number | null } | null;
+  readonly historyCapacity: { readonly bytes: number; readonly changes: number | null } | null;
   /** The program that runs the node: `doozerd` or `doozer-etcd`. */
-  readonly program?: string | null;
+  readonly program: string | null;
   /** The factor by which a long election timeout stretches the node's other timeouts. */
-  readonly timeoutScale?: number | null;
+  readonly timeoutScale: number | null;
   /** `null` without a data directory. */
-  readonly directoryUsage?: DirectoryUsage | null;
+  readonly directoryUsage: DirectoryUsage | null;
   /** `null` unless the cluster mirrors a running etcd. */
-  readonly etcdMirror?: {
+  readonly etcdMirror: {
     /** etcd's endpoints, separated by commas. */
     readonly source: string;
     /** The revisions that etcd had reported and the mirror lacks. */
@@ -525,18 +516,18 @@ export type NodeHealth = {
     readonly problem: string | null;
   } | null;
   /** `null` unless the node runs with `--tls-optional` or `--secret-optional`. */
-  readonly optionalSecurity?: {
+  readonly optionalSecurity: {
     readonly acceptsPlaintext: boolean;
     readonly acceptsAnonymous: boolean;
     /** The addresses of the peers that are linked without TLS or without the secret. */
     readonly peers: readonly string[];
   } | null;
-  /** The programs on this node that reject their stored configuration. `null` on an older node. */
-  readonly configRejections?: number | null;
-  /** What a client without a secret may do with the files. `null` on an older node. */
-  readonly anonymousAccess?: 'none' | 'read' | 'write' | null;
-  /** The replicas that have started and not stopped cleanly, connected or not. `null` on a replica or an older node. */
-  readonly recordedReplicas?: readonly ReplicaRecord[] | null;
+  /** The programs on this node that reject their stored configuration. */
+  readonly configRejections: number | null;
+  /** What a client without a secret may do with the files. */
+  readonly anonymousAccess: 'none' | 'read' | 'write' | null;
+  /** The replicas that have started and not stopped cleanly, connected or not. `null` on a replica. */
+  readonly recordedReplicas: readonly ReplicaRecord[] | null;
 };
 
 /** A file in /ctl/replicas. */

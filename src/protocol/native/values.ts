@@ -27,12 +27,11 @@ import {
   type MsgpackCodec,
   nodeId,
   oneOf,
-  optionalSince,
+  optional,
   orNull,
   record,
   revision,
   signed,
-  sinceVersion,
   type TrailingMsgpackCodec,
   term,
   text,
@@ -135,7 +134,7 @@ export const change: MsgpackCodec<MemberChange> = oneOf({
   promote: kind(2, { id: nodeId }),
   demote: kind(3, { id: nodeId, park: flag }),
   remove: kind(4, { id: nodeId }),
-  replace: kind(5, { out: nodeId, in: nodeId, keep: flag, park: optionalSince(15, flag) }),
+  replace: kind(5, { out: nodeId, in: nodeId, keep: flag, park: optional(flag) }),
   setAddress: kind(6, { id: nodeId, address: text }),
 });
 
@@ -187,16 +186,15 @@ export const writtenBy: MsgpackCodec<WrittenBy> = {
       return { name: lastAuthor.name, address: lastAuthor.address, time: time.read(from) };
     }),
 };
-/** Omitted before version 7, and if the author is unknown. */
+/** Omitted if the author is unknown. */
 export const by: TrailingMsgpackCodec<WrittenBy | null> = {
-  ...sinceVersion(7, writtenBy),
-  isOmitted: (value, { version }) => version < 7 || !value,
+  ...withDefault(null, orNull(writtenBy)),
+  isOmitted: (value) => !value,
 };
 
-/** Omitted before version 8, and if the file has no lease. */
 const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
   ...withDefault(noLease, leaseId),
-  isOmitted: (value, { version }) => version < 8 || !value,
+  isOmitted: (value) => !value,
 };
 
 /*
@@ -207,8 +205,8 @@ const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
 /** Hand-written for speed, because a page of a walk has up to a thousand. */
 export const file: MsgpackCodec<NativeFile> = {
   write(to, value) {
-    const author = to.version < 7 ? null : (value.by ?? null);
-    const etcdCreated = to.version < 13 ? undefined : value.etcdCreated;
+    const author = value.by ?? null;
+    const etcdCreated = value.etcdCreated;
     to.beginList(etcdCreated !== undefined ? 7 : author === null ? 5 : 6);
     to.text(value.path);
     to.binary(value.body);
@@ -292,7 +290,7 @@ export const usageEntry: MsgpackCodec<UsageEntry> = record({
   files: whole,
   valueBytes: whole,
   bytes: whole,
-  diskOnlyBytes: optionalSince(15, whole),
+  diskOnlyBytes: whole,
 });
 
 export const quotaEntry: MsgpackCodec<QuotaEntry> = record({
@@ -313,7 +311,7 @@ export const changePurpose: MsgpackCodec<ChangePurpose> = record({
 
 const writeSource: MsgpackCodec<WriteSource> = {
   write(to, { firstRevision, purpose, tag }) {
-    const hasPurpose = purpose !== undefined && to.version >= 15;
+    const hasPurpose = purpose !== undefined;
     to.beginList(hasPurpose ? 4 : 3);
     to.number(firstRevision);
     orNull(text).write(to, typeof tag === 'string' ? tag : null);
@@ -343,10 +341,10 @@ export const pastChange: MsgpackCodec<PastChange> = record({
       created: whole,
       isLeased: flag,
       body: orNull(bytes),
-      revision: optionalSince(14, whole),
+      revision: optional(whole),
     }),
   ),
-  source: optionalSince(13, writeSource),
+  source: optional(writeSource),
 });
 
 const memberHealth: MsgpackCodec<MemberHealth> = record({
@@ -356,9 +354,9 @@ const memberHealth: MsgpackCodec<MemberHealth> = record({
   slot: orNull(text),
   silentMs: orNull(whole),
   matchedIndex: orNull(logIndex),
-  behindMs: sinceVersion(5, whole),
-  flow: sinceVersion(5, enumOf(['probe', 'replicate', 'snapshot'])),
-  unlinked: optionalSince(15, list(nodeId, limits.membersMax)),
+  behindMs: orNull(whole),
+  flow: orNull(enumOf(['probe', 'replicate', 'snapshot'])),
+  unlinked: optional(list(nodeId, limits.membersMax)),
 });
 
 const alarm: MsgpackCodec<Alarm> = record({ name: text, cause: text, next: text });
@@ -373,7 +371,7 @@ const backup: MsgpackCodec<BackupHealth> = record({
   provedMs: orNull(whole),
   restoreMs: orNull(whole),
   proofTrouble: orNull(text),
-  warning: optionalSince(17, text),
+  warning: optional(text),
 });
 
 const replica = record({ source: orNull(text), ageMs: orNull(whole) });
@@ -385,7 +383,7 @@ const oldSecret: MsgpackCodec<OldSecret> = record({
 
 const quota = record({ usedBytes: whole, quotaBytes: whole, limitedBy: nodeId });
 
-const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
+export const health: MsgpackCodec<NodeHealth> = record({
   clusterName: text,
   uptimeMs: whole,
   logLevel: level,
@@ -397,18 +395,17 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   alarms: list(alarm),
   diskFreeBytes: orNull(whole),
   dataBytes: orNull(whole),
-  uncommittedMs: sinceVersion(5, whole),
-  sinceCommitMs: sinceVersion(5, whole),
-  syncMs: sinceVersion(5, whole),
-  clockMs: sinceVersion(5, whole),
-  backup: sinceVersion(6, backup),
-  upgradeWaits: sinceVersion(7, flag),
-  replica: sinceVersion(9, replica),
-  replicas: sinceVersion(9, list(record({ address: text, index: logIndex }))),
-  oldSecrets: sinceVersion(10, list(oldSecret)),
-  memory: sinceVersion(11, quota),
-  etcd: sinceVersion(
-    11,
+  uncommittedMs: orNull(whole),
+  sinceCommitMs: orNull(whole),
+  syncMs: orNull(whole),
+  clockMs: orNull(whole),
+  backup: orNull(backup),
+  upgradeWaits: orNull(flag),
+  replica: orNull(replica),
+  replicas: orNull(list(record({ address: text, index: logIndex }))),
+  oldSecrets: orNull(list(oldSecret)),
+  memory: orNull(quota),
+  etcd: orNull(
     record({
       revision: whole,
       compactRevision: whole,
@@ -416,13 +413,12 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
       historyBytesMax: whole,
     }),
   ),
-  disk: sinceVersion(12, quota),
-  etcdHistoryCutoffMs: sinceVersion(12, whole),
-  historyCapacity: sinceVersion(13, record({ bytes: whole, changes: orNull(whole) })),
-  program: sinceVersion(13, text),
-  timeoutScale: sinceVersion(13, whole),
-  directoryUsage: sinceVersion(
-    13,
+  disk: orNull(quota),
+  etcdHistoryCutoffMs: orNull(whole),
+  historyCapacity: orNull(record({ bytes: whole, changes: orNull(whole) })),
+  program: orNull(text),
+  timeoutScale: orNull(whole),
+  directoryUsage: orNull(
     record({
       liveBytes: whole,
       historyBytes: whole,
@@ -433,39 +429,15 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
       otherBytes: whole,
     }),
   ),
-  etcdMirror: sinceVersion(
-    13,
+  etcdMirror: orNull(
     record({ source: text, lagRevisions: whole, lagMs: whole, problem: orNull(text) }),
   ),
-  optionalSecurity: sinceVersion(
-    14,
+  optionalSecurity: orNull(
     record({ acceptsPlaintext: flag, acceptsAnonymous: flag, peers: list(text) }),
   ),
-  configRejections: sinceVersion(15, whole),
-  anonymousAccess: sinceVersion(15, enumOf(['none', 'read', 'write'])),
-  recordedReplicas: sinceVersion(15, list(record({ id: nodeId, address: text }))),
+  configRejections: orNull(whole),
+  anonymousAccess: orNull(enumOf(['none', 'read', 'write'])),
+  recordedReplicas: orNull(list(record({ id: nodeId, address: text }))),
 });
-
-/** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
-export const health: MsgpackCodec<NodeHealth> = {
-  read: fullHealth.read,
-  write: (to, value) =>
-    fullHealth.write(to, {
-      memory: null,
-      etcd: null,
-      disk: null,
-      etcdHistoryCutoffMs: null,
-      historyCapacity: null,
-      program: null,
-      timeoutScale: null,
-      directoryUsage: null,
-      etcdMirror: null,
-      optionalSecurity: null,
-      configRejections: null,
-      anonymousAccess: null,
-      recordedReplicas: null,
-      ...value,
-    }),
-};
 
 export const lostValue = record({ path: text, changed: whole, replacedAt: orNull(whole) });

@@ -1,11 +1,4 @@
-import {
-  authorsVersion,
-  changePurposesVersion,
-  changeTagsVersion,
-  deadlinesVersion,
-  expiringCountVersion,
-  leaseReserveVersion,
-} from '../../core/tree/index.ts';
+import { oldestServedVersion } from '../../core/tree/index.ts';
 import {
   type BinaryCodec,
   bootNumber,
@@ -24,29 +17,12 @@ import { proofBytes } from './proof.ts';
 /**
  * Versions of the peer protocol. A link uses the newest version that both ends support. A node does
  * not offer versions that are too old for its cluster's behaviour version.
- *
- * - 2: the first released version.
- * - 3: after the hellos and proofs, each end sends its start report (`starts.ts`), and then
- *   periodic heartbeats.
- * - 4: the same messages as 3; implies support for behaviour version 3.
- * - 5: adds the `backup` message; implies support for behaviour version 4.
- * - 6: adds `valuesWanted` and `valuesFound`; implies support for behaviour version 5.
- * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
- * - 8: the same messages as 7; implies support for behaviour version 7.
- * - 9: adds `unlinked`; implies support for behaviour version 8.
- * - 10: adds `backupConflict`.
  */
-export const peerProtocol = { newest: 10, oldest: 2 } as const;
+export const peerProtocol = { newest: 10, oldest: 10 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
-export const peerVersionFor = (behaviourVersion: number): number => {
-  if (behaviourVersion >= changePurposesVersion) return 9;
-  if (behaviourVersion >= expiringCountVersion) return 8;
-  if (behaviourVersion >= changeTagsVersion) return 7;
-  if (behaviourVersion >= leaseReserveVersion) return 6;
-  if (behaviourVersion >= deadlinesVersion) return 5;
-  return behaviourVersion >= authorsVersion ? 4 : peerProtocol.oldest;
-};
+export const peerVersionFor = (behaviourVersion: number): number =>
+  behaviourVersion > oldestServedVersion ? peerProtocol.newest : peerProtocol.oldest;
 
 const nonce: BinaryCodec<Uint8Array> = {
   write: shortBytes.write,
@@ -72,7 +48,7 @@ const hello = fields({
   clusterName: text,
   /** The sender's advertised host:port. */
   address: text,
-  /** Always empty. Version 1 sent a hash of the peer secret here. */
+  /** Unused, and always empty. */
   secretHash: shortBytes,
   /** `null` if the sender is still joining and does not know its cluster yet. */
   lineage: orNull(lineage),

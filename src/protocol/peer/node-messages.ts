@@ -174,22 +174,21 @@ const nodeMessages = {
    * is ending.
    */
   keptAlive: kind(8, { term, n: whole, leftMs: list(whole, limits.keepAliveLeasesMax) }),
-  /** A heartbeat that identifies the sender's current run (see `NodeStart`). Since version 3. */
+  /** A heartbeat that identifies the sender's current run (see `NodeStart`). */
   beat: kind(9, { term, start }),
   /**
    * A progress report from the sender's backup copier or, with `isUrgent`, a request to upload now.
-   * Since version 5.
    */
   backup: kind(10, { term, hasCopier: flag, isUrgent: flag, progress: orNull(backupProgress) }),
-  /** Requests copies of damaged values. Since version 6. */
+  /** Requests copies of damaged values. */
   valuesWanted: kind(11, { term, n: whole, identities: list(valueIdentity) }),
   /** The values of request `n`, in order. One that the sender lacks is empty. */
   valuesFound: kind(12, { term, n: whole, bodies: list(longBytes) }),
-  /** Declines a snapshot in the block form, and requests the portable one. Since version 7. */
+  /** Declines a snapshot in the block form, and requests the portable one. */
   portableWanted: kind(13, { term }),
-  /** Reports to the leader the voters to which the sender has no link. Since version 9. */
+  /** Reports to the leader the voters to which the sender has no link. */
   unlinked: kind(14, { term, voters: list(nodeId, limits.membersMax) }),
-  /** The sender's copier has found that the store lacks this cluster's history. Since version 10. */
+  /** The sender's copier has found that the store lacks this cluster's history. */
   backupConflict: kind(15, { term }),
 };
 

@@ -45,10 +45,10 @@ const startOrNull: BinaryCodec<NodeStart | null> = {
   read: (from) => starts.read(from)[0] ?? null,
 };
 
-/** Sent by each end of a link before any frame, since peer protocol version 3. */
+/** Sent by each end of a link before any frame. */
 const report = fields({
-  /** The sender's recent starts, oldest first. Releases up to 0.8.0 send one more than they keep. */
-  own: list(start, limits.startsKept + 1, 'u16'),
+  /** The sender's recent starts, oldest first. */
+  own: list(start, limits.startsKept, 'u16'),
   /** The receiver's latest start, as known to the sender. */
   yours: startOrNull,
   /**

@@ -1,6 +1,6 @@
 import { limits, type NodeId } from '../../base/index.ts';
 import { etcdDirectory } from '../../core/paths/index.ts';
-import { etcdVersion, type TreeState } from '../../core/tree/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import {
   findClusterQuotas,
@@ -18,11 +18,7 @@ export type EtcdEnablerDeps = {
 
 const retryMs = 500;
 
-const obstacles = {
-  version:
-    'the etcd API is not enabled: the cluster runs an older behaviour version; upgrade all members, then run `doozer finish-upgrade`',
-  directory: `the etcd API is not enabled: ${etcdDirectory} already exists; move those files elsewhere and delete them`,
-} as const;
+const directoryInUse = `the etcd API is not enabled: ${etcdDirectory} already exists; move those files elsewhere and delete them`;
 
 /**
  * Enables the etcd API for the cluster on behalf of a node that was started with `--etcd`. It retries
@@ -94,7 +90,6 @@ export function chooseEtcdHistoryBytes(
       );
 }
 
-function findObstacle({ behaviourVersion, directories, files }: TreeState): string | null {
-  if (behaviourVersion < etcdVersion) return obstacles.version;
-  return files.has(etcdDirectory) || directories.has(etcdDirectory) ? obstacles.directory : null;
+function findObstacle({ directories, files }: TreeState): string | null {
+  return files.has(etcdDirectory) || directories.has(etcdDirectory) ? directoryInUse : null;
 }

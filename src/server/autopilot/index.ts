@@ -19,3 +19,4 @@ export type {
   OtherMember,
   Slot,
 } from './types.ts';
+export { VersionRaiser } from './version-raiser.ts';

@@ -24,7 +24,6 @@ function listEtcdFiles(listing: EtcdListing = {}): [name: string, text: string][
     etcdName = '',
     etcdPeerUrls = [],
   } = listing;
-  // Nodes of 0.3.0 expect a single URL in `etcd`.
   return [
     ['etcd', first],
     ['etcd-more-urls', more.join('\n')],

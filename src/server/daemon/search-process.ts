@@ -67,7 +67,7 @@ export const createForkedSearch =
 const exitError = (how: unknown): ClusterError =>
   new ClusterError(
     'ERR_STORE_UNREACHABLE',
-    `Cannot search the backup: the process exited early (${String(how)}); it may have run out of memory, or be from an earlier release than the node`,
+    `Cannot search the backup: the process exited early (${String(how)}); it may have run out of memory, or be from another release than the node`,
   );
 
 /** Performs the search inside the forked process, which its parent then kills. */

@@ -65,7 +65,7 @@ export async function checkSameCluster(
     (error: AggregateError): unknown[] => error.errors,
   );
   if (mustRepeat) {
-    // They stay if they run an earlier release, or may not query this node.
+    // They stay if they may not query this node.
     await pause(env.clock, scaleTimeout(deps, limits.giveWayMs), signal);
     return signal.aborted ? undefined : checkSameCluster(deps, node, lineage, signal, false);
   }

@@ -15,6 +15,7 @@ import {
   MembershipController,
   NodeFilePublisher,
   RetentionCompactor,
+  VersionRaiser,
 } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { valuesDirectory } from '../values/index.ts';
@@ -344,7 +345,7 @@ export class NodeInstance {
 
   /** Starts the periodic work of a node that is in a cluster. */
   async #startMemberTasks(votersAtStart: readonly NodeId[]): Promise<void> {
-    const { options, logger } = this.#deps;
+    const { env, options, logger } = this.#deps;
     const { missingVoterCount } = this.#node.status();
     // A restarted node may not have applied the promotions in its log yet.
     if (missingVoterCount > 0 && votersAtStart.length < majority(countSeeds(options))) {
@@ -361,6 +362,7 @@ export class NodeInstance {
     this.#common.leftoverPruner.start();
     this.#announcer?.start();
     this.#retentionCompactor?.start();
+    this.#shell.addTask(new VersionRaiser({ node: this.#node, clock: env.clock, logger })).start();
     const etcdEnabled = this.#etcdEnabler?.start();
     // A new cluster serves etcd clients as soon as it has started. Other nodes may lack a quorum.
     const isAlone = votersAtStart.length === 1 && missingVoterCount === 0;

@@ -112,7 +112,7 @@ export type InitialEtcdData = {
   readonly path: string;
   /** Equal on all members that have restored the same snapshot. */
   readonly description: string;
-  /** Tells apart snapshots with the same description, whose text release 0.4.0 depends on. */
+  /** Tells apart snapshots with the same description. */
   readonly digest: string;
   /** The estimated usage of the keys and leases. */
   readonly totalBytes: number;

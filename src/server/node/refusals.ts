@@ -1,28 +1,11 @@
-import {
-  type Advice,
-  type ChangeLabel,
-  ClusterError,
-  formatMembershipRefusal,
-  limits,
-} from '../../base/index.ts';
+import { type Advice, ClusterError, formatMembershipRefusal } from '../../base/index.ts';
 import { isSlot, rosterFile } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import {
   addsAuthData,
   type Command,
-  changePurposesVersion,
-  changesEtcdAuth,
-  changeTagsVersion,
-  deleteTreeVersion,
   type EtcdAction,
   type EtcdOperation,
-  enqueueVersion,
-  etcdMirrorVersion,
-  etcdUsersVersion,
-  expiringCountVersion,
-  isExpiringCount,
-  isMirrorAction,
-  largeEtcdRequestsVersion,
 } from '../../core/tree/index.ts';
 
 export const overloadedError = (what: string, max: number): ClusterError =>
@@ -53,62 +36,19 @@ export const awaitingSeedsError = (missingVoters: number, { option }: Advice): C
     `No quorum: this new or restored cluster accepts no writes until ${missingVoters} more of its seeds have joined; start them, or restart this node without ${option('seed')}`,
   );
 
+/** Creates the error for a write that timed out while the cluster had a behaviour version that is not served. */
+export const awaitingRaiseError = (obstacle: string | null): ClusterError =>
+  new ClusterError(
+    'ERR_NO_LEADER',
+    obstacle ??
+      'This node accepts no writes until the cluster has left the rules of an earlier release, which needs all members; start the missing ones, or upgrade them to 0.9.0 or later',
+  );
+
 /** Creates the error for a node whose state has diverged. The client should use another node. */
 export const nodeDivergedError = (): ClusterError =>
   new ClusterError(
     'ERR_CONDEMNED',
     "The state of this node differs from the majority's and is being replaced; use another node",
-  );
-
-/**
- * Rejects a command that the cluster's behaviour version lacks. The tree would reject it too, but
- * only as an unreadable command, which consumes a revision.
- */
-export function checkVersion(command: Command, behaviourVersion: number): ClusterError | null {
-  const { kind } = command;
-  if (behaviourVersion < etcdUsersVersion && changesEtcdAuth(command))
-    return new ClusterError(
-      'ERR_UNKNOWN_VERB',
-      'This cluster cannot have users and roles until `doozer finish-upgrade` is run',
-    );
-  if (behaviourVersion < etcdMirrorVersion && kind === 'etcd' && isMirrorAction(command.action))
-    return new ClusterError(
-      'ERR_UNKNOWN_VERB',
-      'This cluster cannot follow etcd until `doozer finish-upgrade` is run',
-    );
-  if (kind === 'deleteTree' && behaviourVersion < deleteTreeVersion)
-    return upgradeNotFinished('delete a subtree');
-  if (kind === 'enqueue' && behaviourVersion < enqueueVersion)
-    return upgradeNotFinished('join the queue of a lock');
-  if (behaviourVersion < expiringCountVersion && isExpiringCount(command))
-    return upgradeNotFinished('create a counter that expires');
-  return null;
-}
-
-/** Rejects an encoded command that members with an earlier release could not receive. */
-export function checkCommandSize(bytes: number, behaviourVersion: number): ClusterError | null {
-  const bytesMax = limits.frameBytesMax / 2;
-  if (bytes <= bytesMax || behaviourVersion >= largeEtcdRequestsVersion) return null;
-  return new ClusterError(
-    'ERR_TOO_LARGE',
-    `Cannot write ${bytes} bytes with one command until \`doozer finish-upgrade\` is run`,
-  );
-}
-
-/** Omits the parts of a label that some member may not be able to decode. */
-export function limitLabel(
-  label: ChangeLabel | undefined,
-  behaviourVersion: number,
-): ChangeLabel | undefined {
-  if (behaviourVersion >= changePurposesVersion) return label;
-  if (behaviourVersion < changeTagsVersion) return undefined;
-  return typeof label === 'object' ? label.tag : label;
-}
-
-const upgradeNotFinished = (action: string): ClusterError =>
-  new ClusterError(
-    'ERR_UNKNOWN_VERB',
-    `This cluster cannot ${action} with one command until \`doozer finish-upgrade\` is run`,
   );
 
 /** Creates the error for a proposal that timed out. */

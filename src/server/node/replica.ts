@@ -8,19 +8,13 @@ import {
   unlimitedBudget,
 } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import {
-  decodeReply,
-  etcdVersion,
-  leaseKey,
-  memoryUsage,
-  type Reply,
-} from '../../core/tree/index.ts';
+import { decodeReply, leaseKey, memoryUsage, type Reply } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
 import { CommitTracker } from './reads/state-age.ts';
-import { checkVersion, limitLabel, nodeDivergedError, proposalTimeoutError } from './refusals.ts';
+import { nodeDivergedError, proposalTimeoutError } from './refusals.ts';
 import type {
   Cancel,
   LeaseWaiter,
@@ -37,9 +31,7 @@ import { withoutSession } from './writes/writes.ts';
 export type Upstream = {
   /** Forwards an encoded `CommandEnvelope`, and resolves with the tree's encoded reply. */
   readonly forwardCommand: (command: Uint8Array) => Promise<Uint8Array>;
-  /** Resolves with the cluster's revision at some moment after the call. */
-  readonly fetchRevision: () => Promise<number>;
-  /** Like `revision`, for the applied log index. Needs behaviour version 4. */
+  /** Resolves with the cluster's applied log index at some moment after the call. */
   readonly fetchAppliedIndex: () => Promise<number>;
   /**
    * Resolves with the remaining time of each lease in ms, and renews the leases if `renew` is true.
@@ -97,13 +89,8 @@ export class Replica extends Node {
     this.#commitTracker.onLeaderMessage(beat, this.#sourceFreshAtMs);
   }
 
-  override propose({ author, changeTag: tag, command, inSession, waiter }: Write): void {
+  override propose({ author, changeTag, command, inSession, waiter }: Write): void {
     if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
-    // The source may run a release that cannot decode the command.
-    const { behaviourVersion } = this.view();
-    const unsupported = checkVersion(command, behaviourVersion);
-    if (unsupported !== null) return waiter.onFailed(unsupported);
-    const changeTag = limitLabel(tag, behaviourVersion);
     const envelope = {
       origin: nilOrigin,
       ...(inSession ?? withoutSession),
@@ -184,18 +171,11 @@ export class Replica extends Node {
       );
     const failed = (error: unknown) => over((reader) => reader.onFailed(toClusterError(error)));
     // A barrier covers everything that was committed before it, unless the cluster has lost that.
-    const { appliedIndex, behaviourVersion, revision } = this.view();
+    const { appliedIndex } = this.view();
     // Etcd reads also depend on entries that take no revision: grants, revocations and compactions.
-    if (behaviourVersion >= etcdVersion) {
-      this.#upstream.fetchAppliedIndex().then((at) => {
-        if (at < appliedIndex) failed(aheadError(`index ${at}`));
-        else this.#waitForIndex(at, ended(`index ${at}`));
-      }, failed);
-      return;
-    }
-    this.#upstream.fetchRevision().then((at) => {
-      if (at < revision) failed(aheadError(`revision ${at}`));
-      else this.#waitForRevision(at, ended(`revision ${at}`));
+    this.#upstream.fetchAppliedIndex().then((at) => {
+      if (at < appliedIndex) failed(aheadError(`index ${at}`));
+      else this.#waitForIndex(at, ended(`index ${at}`));
     }, failed);
   }
 

@@ -1,5 +1,5 @@
 import type { BootNumber, Lineage, NodeId } from '../../base/index.ts';
-import { formatEpoch, noBytes, sameLineage } from '../../base/index.ts';
+import { formatEpoch, noBytes, sameLineage, tooOldAdvice } from '../../base/index.ts';
 import type { PeerHello } from '../../protocol/index.ts';
 import { peerProtocol, peerVersionFor } from '../../protocol/index.ts';
 
@@ -36,6 +36,8 @@ export const createHello = (source: HelloSource, nonce: Uint8Array): PeerHello =
  * yet, so only its cluster name is checked.
  */
 export function checkHellos(mine: PeerHello, theirs: PeerHello): string | null {
+  if (theirs.version < peerProtocol.oldest)
+    return `version: node ${theirs.nodeId} is too old; ${tooOldAdvice}`;
   if (theirs.oldestVersion > mine.version || theirs.version < mine.oldestVersion) {
     const theirRange = `${theirs.oldestVersion} to ${theirs.version}`;
     const versions = `version: peer speaks ${theirRange}, this node ${mine.oldestVersion} to ${mine.version}`;
@@ -50,7 +52,7 @@ export function checkHellos(mine: PeerHello, theirs: PeerHello): string | null {
   return hasSecret(mine) ? 'secret: peer has none, this node has one' : noSecretRefusal;
 }
 
-/** Every release closes a link with this reason, by which the dialler knows to try without its secret. */
+/** By this close reason, the dialler knows to try without its secret. */
 export const noSecretRefusal = 'secret: peer has one, this node has none';
 
 function checkLineages(mine: PeerHello, theirs: PeerHello): string | null {

@@ -45,12 +45,6 @@ export type Link = {
 };
 
 /**
- * The first version of the peer protocol in which nodes exchange their boot histories (start
- * reports) in the handshake.
- */
-export const reportsPeerVersion = 3;
-
-/**
  * Callbacks from a link to its owner. Each is called at most once, except for `onFrame` and
  * `onProgress`.
  */
@@ -61,10 +55,10 @@ export type LinkEvents = {
    */
   readonly createStartReport: (peer: PeerHello) => Uint8Array;
   /**
-   * Receives the peer's boot history (start report), or `null` if its protocol version has none.
+   * Receives the peer's boot history (start report).
    * Returns the reason to reject the link, or `null` to accept it.
    */
-  readonly onStartReport: (peer: PeerHello, report: Uint8Array | null) => string | null;
+  readonly onStartReport: (peer: PeerHello, report: Uint8Array) => string | null;
   /**
    * The handshake succeeded: the hello messages and boot histories are compatible, and the secret
    * is verified.

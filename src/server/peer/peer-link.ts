@@ -8,7 +8,7 @@ import {
   encodePeerProof,
 } from '../../protocol/index.ts';
 import { checkHellos, hasSecret, noSecretRefusal } from './hello.ts';
-import { closeCodes, isSelf, type Link, type LinkEvents, reportsPeerVersion } from './link.ts';
+import { closeCodes, isSelf, type Link, type LinkEvents } from './link.ts';
 
 /** The transport under a link: a WebSocket or a simulated connection. */
 export type LinkWire = {
@@ -304,12 +304,11 @@ export class PeerLink implements Link {
 
   #onAuthenticated(theirs: PeerHello): void {
     this.#helloAwaitingProof = null;
-    if (theirs.version < reportsPeerVersion) return this.#onReport(null, theirs);
     this.#helloAwaitingReport = theirs;
     this.#deps.wire.send(this.#deps.events.createStartReport(theirs));
   }
 
-  #onReport(bytes: Uint8Array | null, theirs: PeerHello): void {
+  #onReport(bytes: Uint8Array, theirs: PeerHello): void {
     const refusal = this.#deps.events.onStartReport(theirs, bytes);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#handshakeTimer.cancel();

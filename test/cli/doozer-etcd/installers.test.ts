@@ -1,7 +1,7 @@
 // @slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { connect } from '../../../src/client/connect/index.ts';
@@ -63,7 +63,7 @@ test.each([
   expect(terminal.errors.trim()).toMatch(expected);
 });
 
-test('creates member/wal, except where release 0.4.0 may have to start again', async () => {
+test('creates member/wal whenever it is missing', async () => {
   const wal = nodes.data('a/member/wal');
   const hasWalAfterRun = async () => {
     await (await start('a')).stop();
@@ -74,8 +74,6 @@ test('creates member/wal, except where release 0.4.0 may have to start again', a
     rmSync(nodes.data(`a/member/${name}`), { recursive: true });
   expect(await hasWalAfterRun()).toBe(true);
   rmdirSync(wal);
-  expect(await hasWalAfterRun()).toBe(false);
-  writeFileSync(nodes.data('a/name'), 'a');
   expect(await hasWalAfterRun()).toBe(true);
 });
 

@@ -42,7 +42,9 @@ describe('doozer del --recursive', () => {
     const yes = {
       status: 0,
       output: '',
-      errors: `doozer: to undo this, run: doozer undo /d --to doozer:21 --deleted\ndoozer: warning: that also undoes what other clients change there from now on; "doozer finish-upgrade" makes it exact\ndoozer: 20 files deleted\n`,
+      errors: expect.stringMatching(
+        /^doozer: to undo this, run: doozer undo \/d --change 21:\w{8}\ndoozer: 20 files deleted\n$/,
+      ),
     };
     expect(await run(['/d/'], answer('y\n'))).toEqual(yes);
     expect(questions).toEqual(new Array(2).fill('Delete 20 files at /d? [y/N] '));

@@ -263,7 +263,7 @@ describe('doozer export and import', () => {
   const importList = (servers) => run('import /shorter', JSON.stringify({ servers }));
 
   function hideHistory() {
-    const error = new ClusterError('ERR_UNKNOWN_VERB', 'no history');
+    const error = new ClusterError('ERR_ACCESS_DENIED', 'no history');
     const spy = vi.spyOn(Admin.prototype, 'history').mockRejectedValue(error);
     onTestFinished(() => spy.mockRestore());
   }

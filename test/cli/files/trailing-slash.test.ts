@@ -78,7 +78,6 @@ it('deletes nothing if the history lasts only seconds', async () => {
 it.each([
   [{ backup: null, historyCapacity: { bytes: 1000, changes: null } }, null],
   [{ backup: null, historyCapacity: { bytes: 999, changes: null } }, '1000 bytes of history'],
-  [{ backup: null, historyCapacity: null }, 'too old'],
   [{ backup: { state: 'copying', trouble: null }, historyCapacity: null }, null],
   [{ backup: { state: 'copying', trouble: 'late' }, historyCapacity: null }, 'no working backup'],
   [{ backup: { state: 'failing' }, historyCapacity: null }, 'no working backup'],

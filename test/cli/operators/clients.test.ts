@@ -127,11 +127,11 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
   } as unknown as CommandContext;
   const results = await runOnAllNodes(context, async (_, address) => {
     if (address === 'n0:1') return ['counted'];
-    throw new ClusterError('ERR_UNKNOWN_VERB', 'Cannot do verb 35: it is not known here');
+    throw new ClusterError('ERR_TIMEOUT', 'no response');
   });
   expect(results).toEqual({ results: ['counted'], isComplete: false });
   expect(notes.sort()).toEqual([
-    'doozer: skipping n1:1: its release is too old for this command',
+    'doozer: skipping n1:1: no response',
     'doozer: skipping n2:1: connection refused',
   ]);
 });

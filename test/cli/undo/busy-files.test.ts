@@ -55,11 +55,7 @@ it('undoes the changes of other files, and never passes over a dropped version',
     code: 'ERR_COMPACTED',
   });
   const query = { glob: '/**', unit: 'revision', after: middle, includesBodies: false } as const;
-  for (const options of [
-    { allowsGaps: true },
-    { allowsBusyGaps: true },
-    { allowsGaps: true, glob: '/quiet/**' },
-  ])
+  for (const options of [{ allowsGaps: true }, { allowsBusyGaps: true }])
     await expect(client.admin.history({ ...query, ...options })).rejects.toMatchObject({
       code: 'ERR_COMPACTED',
     });

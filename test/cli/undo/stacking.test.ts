@@ -128,7 +128,6 @@ describe('--last', () => {
   });
 
   it.each([
-    ['an older node', undefined, 2, 'older than release 0.6.0'],
     ['another user', { name: 'deploy', address: '127.0.0.1' }, 1, 'no recent command from'],
   ])('changes nothing for %s', async (_, reader, status, message) => {
     await importAll('wanted');

@@ -1,13 +1,12 @@
-// `count` with a `ttl`, with one request and on a cluster that needs several.
+// `count` with a `ttl`.
 import { describe, expect, it } from 'vitest';
 import { isSingleFileLease } from '../../../src/core/tree/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { outcomeOf, World } from '../world.ts';
 
-async function connect(behaviourVersion: number) {
+async function connect() {
   const world = new World(1);
   const [node] = world.nodes;
-  node.behaviourVersion = behaviourVersion;
   const client = world.client();
   await client.set('/else', '');
   node.requests.length = 0;
@@ -19,12 +18,11 @@ async function connect(behaviourVersion: number) {
   return { world, node, client, listLeases };
 }
 
-describe.each([
-  { version: 7, kind: 'expiringCount', first: ['expiringCount'] },
-  { version: 6, kind: 'transact', first: ['transact', 'grant', 'transact'] },
-] as const)('under behaviour version $version', ({ version, kind, first }) => {
+const kind = 'expiringCount';
+
+describe('count with a ttl', () => {
   it('sets the expiry once, and needs one write for an existing counter', async () => {
-    const { client, node, listLeases } = await connect(version);
+    const { client, node, listLeases } = await connect();
     const app = client.namespace('/app');
     const created = await app.count('/n', -2, { ttl: '1m' });
     const next = await app.count('/n', 5, { ttlMs: 5000 });
@@ -32,7 +30,7 @@ describe.each([
       { value: -2, revision: next.revision - 1 },
       { value: 3, revision: client.floor },
     ]);
-    expect(node.requests.map((request) => request.kind)).toEqual(['stat', ...first, 'stat', kind]);
+    expect(node.requests.map((request) => request.kind)).toEqual(['stat', kind, 'stat', kind]);
     expect(listLeases()).toEqual([[60_000, '/app/n']]);
   });
 
@@ -41,7 +39,7 @@ describe.each([
     ['a late decrement', (client) => client.count('/n', -1)],
   ])('warns once of a counter that is permanent after %s', async (_, write) => {
     const warnings = collectWarnings();
-    const { client, node, listLeases } = await connect(version);
+    const { client, node, listLeases } = await connect();
     for (const _ of [1, 2]) await client.count('/fine', 1, { ttl: '1m' });
     await write(client);
     await client.count('/n', 1, { ttl: '1m' });
@@ -53,7 +51,7 @@ describe.each([
   });
 
   it('gives a permanent counter one lease, and loses no concurrent count in a window', async () => {
-    const { client, world, listLeases } = await connect(version);
+    const { client, world, listLeases } = await connect();
     await client.set('/app/n', '10');
     const counts = await Promise.all(
       [2, 3, 4, 5].map((seed) =>
@@ -65,7 +63,7 @@ describe.each([
   });
 
   it('returns the time that is left of a window, without extending it', async () => {
-    const { client, node, world, listLeases } = await connect(version);
+    const { client, node, world, listLeases } = await connect();
     const count = () => client.countInWindow('/n', 1, { ttlMs: 60_000 });
     expect(await count()).toEqual({ value: 1, revision: client.floor, leftMs: 60_000 });
     world.cluster.leftMs = () => 1234;
@@ -77,14 +75,14 @@ describe.each([
   });
 
   it('leaves one lease after concurrent first counts', async () => {
-    const { client, listLeases } = await connect(version);
+    const { client, listLeases } = await connect();
     const counts = await Promise.all([1, 2, 3, 4].map(() => client.count('/n', 1, { ttl: '1m' })));
     expect(counts.map(({ value }) => value).sort()).toEqual([1, 2, 3, 4]);
     expect(listLeases()).toEqual([[60_000, '/n']]);
   });
 
   it('leaves no lease after a rejection', async () => {
-    const { client, listLeases } = await connect(version);
+    const { client, listLeases } = await connect();
     await client.count('/n', 1);
     const codes = [];
     for (const [path, guard] of [
@@ -100,8 +98,8 @@ describe.each([
   it.each(['cutAfter', 'cutBefore', 'unknownDone', 'twice'] as const)(
     'counts once after the fault %s',
     async (fate) => {
-      const { client, world, listLeases } = await connect(version);
-      world.fates(kind, ...(version === 6 ? ['answer' as const] : []), fate);
+      const { client, world, listLeases } = await connect();
+      world.fates(kind, fate);
       expect(await world.outcomeAfter(1000, client.count('/n', 1, { ttl: '1m' }))).toMatchObject({
         value: 1,
       });
@@ -111,7 +109,7 @@ describe.each([
 });
 
 it('does not make a file expire that is no counter', async () => {
-  const { client, listLeases } = await connect(7);
+  const { client, listLeases } = await connect();
   await expect(client.countInWindow('/else', 1, { ttl: '1m' })).rejects.toMatchObject({
     code: 'ERR_BAD_ARGUMENT',
   });
@@ -120,7 +118,7 @@ it('does not make a file expire that is no counter', async () => {
 
 it('counts once and warns if other writes defeat every repair', async () => {
   const warnings = collectWarnings();
-  const { client, node, world, listLeases } = await connect(7);
+  const { client, node, world, listLeases } = await connect();
   await client.set('/n', '0');
   node.refuse = ({ kind }) => {
     if (kind === 'transact') world.cluster.set('/n', '5');
@@ -133,13 +131,13 @@ it('counts once and warns if other writes defeat every repair', async () => {
 it.each([undefined, {}, { ttl: 60 }, { ttl: '1m', ttlMs: 5000 }, { ttl: '1m', guard: 0 }])(
   'rejects a window with the options %j',
   async (options) => {
-    const { client } = await connect(7);
+    const { client } = await connect();
     await expect(client.countInWindow('/n', 1, options)).rejects.toThrow(TypeError);
   },
 );
 
 it('checks the expiry of one count at a time, and not after a denial', async () => {
-  const { client, node } = await connect(7);
+  const { client, node } = await connect();
   const count = () => client.count('/n', 1, { ttl: '1m' });
   await Promise.all([count(), count(), count()]);
   expect(node.count('stat')).toBe(1);
@@ -148,7 +146,7 @@ it('checks the expiry of one count at a time, and not after a denial', async () 
 });
 
 it('leaves a node at which counts time out, although it answers their checks', async () => {
-  const { client, node, world } = await connect(7);
+  const { client, node, world } = await connect();
   node.mute = ({ kind }) => kind === 'expiringCount';
   for (const _ of [1, 2]) {
     outcomeOf(client.count('/n', 1, { ttl: '1m', timeoutMs: 100 }));
@@ -158,23 +156,6 @@ it('leaves a node at which counts time out, although it answers their checks', a
   expect(node.hellos).toBe(2);
 });
 
-it('counts in steps if the node rejects the request', async () => {
-  const { client, node, listLeases } = await connect(7);
-  node.refuse = ({ kind }) => (kind === 'expiringCount' ? 'ERR_UNKNOWN_VERB' : null);
-  expect((await client.count('/n', 1, { ttl: '1m' })).value).toBe(1);
-  expect(listLeases()).toEqual([[60_000, '/n']]);
-});
-
-it('grants another lease if the first has expired before its use', async () => {
-  const { client, node, world, listLeases } = await connect(6);
-  node.refuse = (request) =>
-    request.kind === 'transact' && request.ifFalse.length > 0 && world.of('grant').length === 1
-      ? 'ERR_NO_LEASE'
-      : null;
-  expect((await client.count('/n', 1, { ttl: '1s' })).value).toBe(1);
-  expect(listLeases()).toEqual([[1000, '/n']]);
-});
-
 it.each([
   [{ ttl: '60' }, 'a duration with a unit'],
   [{ ttl: '2d' }, 'from "1s" to "24h"'],
@@ -182,7 +163,7 @@ it.each([
   [{ ttl: '1m', ttlMs: 5000 }, 'only one of'],
 ])('ignores %j with a warning, as earlier releases did', async (options, message) => {
   const warnings = collectWarnings();
-  const { client } = await connect(7);
+  const { client } = await connect();
   await client.count('/n', 1, options);
   expect((await client.get('/n')).lease).toBe(0);
   expect(warnings).toEqual([expect.stringMatching(message)]);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits, soleMembership, utf8 } from '../../../src/base/index.ts';
 import { createRosterWrite, listEtcdMembers, readRoster } from '../../../src/core/roster/index.ts';
-import { emptyTree, newestVersion } from '../../../src/core/tree/index.ts';
+import { emptyTree } from '../../../src/core/tree/index.ts';
 import { decideRosterStep } from '../../../src/server/autopilot/roster-policy.ts';
 import { canGrowTree } from '../../../src/server/node/refusals.ts';
 import { idOf } from '../../support/cluster.ts';
@@ -82,7 +82,7 @@ test('parks a node that was added as a learner, so that it is not promoted autom
 
 test('a write of the roster fails if another one came first', () => {
   const driver = new Driver();
-  driver.found({}, {}, newestVersion);
+  driver.found();
   const roster = readRoster(driver.state);
   const [first, second] = [a, b].map((id) =>
     createRosterWrite(driver.state, { ...roster, removedNodeIds: [id] }),

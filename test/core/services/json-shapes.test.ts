@@ -98,7 +98,7 @@ describe('arbitrary JSON', () => {
   it('in /ctl/access grants permissions only if the entry is valid', () => {
     const property = fc.property(accessFiles, (body) => {
       const node = new FakeNode();
-      node.found(authorsVersion);
+      node.found();
       node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.x'));
       const talk = new NativeConversation({ node, rw: 'secret', secret: 'app.x' });
       node.set('/ctl/access/app', body);
@@ -111,7 +111,7 @@ describe('arbitrary JSON', () => {
   it('in a /ctl/keys file that predates key spaces never makes apply throw', () => {
     const property = fc.property(keySpaces, (body) => {
       const node = new FakeNode();
-      node.found(authorsVersion - 1);
+      node.found({}, authorsVersion - 1);
       node.set('/ctl/keys/k', body);
       node.apply({ kind: 'raiseVersion', behaviourVersion: authorsVersion });
       const talk = new NativeConversation({ node });

@@ -22,6 +22,7 @@ import {
   checkTreeStep,
   defaultTreeLimits,
   emptyTree,
+  newestVersion,
   noAuthorship,
   type Reply,
   type TreeLimits,
@@ -116,7 +117,7 @@ export class Driver {
   found(
     files: Readonly<Record<string, string>> = {},
     bounds: Partial<TreeLimits> = {},
-    behaviourVersion = 1,
+    behaviourVersion = newestVersion,
   ) {
     return this.command({
       kind: 'found',

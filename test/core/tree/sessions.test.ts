@@ -119,7 +119,7 @@ describe('a session', () => {
 
   test('is rejected under behaviour version 1', () => {
     const driver = new Driver();
-    driver.found({});
+    driver.found({}, {}, 1);
     const { reply } = driver.command({ kind: 'grant', lengthMs: 5000, window: 4 });
     expect(reply).toMatchObject({ kind: 'refused', code: 'ERR_UNKNOWN_VERB' });
     expect(driver.ask(set('/a'), 1, 1)).toMatchObject({ code: 'ERR_UNKNOWN_VERB' });

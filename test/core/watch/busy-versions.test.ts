@@ -124,15 +124,6 @@ describe('a deletion outlasts', () => {
     expect(history.startRevision).toBeGreaterThan(5);
     expect(history.eventAt(history.current.revision - 1)).toHaveProperty('path');
   });
-
-  test('a restart only once earlier releases cannot open the directory', () => {
-    const site = createSite(7);
-    const isRetained = run(site, loads['a large file']);
-    expect(isRetained()).toBe(true);
-    expect(site.save().map((block) => block[0] % 16)).not.toContain(5);
-    site.restart();
-    expect(isRetained()).toBe(false);
-  });
 });
 
 test('a file that is rewritten slowly never becomes busy', () => {

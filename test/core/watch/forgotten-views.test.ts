@@ -15,7 +15,7 @@ const fileCount = 4000;
 function createTree() {
   const [driver, clock] = [new Driver(undefined, false), new FakeClock()];
   const views = new ForgottenViews(componentsWith({ clock }), countFullCollections);
-  driver.found({}, {}, 2);
+  driver.found();
   const { lease } = driver.command({ kind: 'grant', lengthMs: 60_000, window: 0 }).reply;
   const set = (at, body = '') => {
     expect(

@@ -247,7 +247,7 @@ test('history starts with the last event of a loaded snapshot', () => {
   ];
   for (const end of endings) {
     const driver = new Driver();
-    driver.found({ '/a': 'older' }, {}, 2);
+    driver.found({ '/a': 'older' });
     driver.set('/a', 'old');
     end(driver);
     const decoder = createSnapshotDecoder();

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
-import { internAuthor, newestVersion, noAuthorship } from '../../../src/core/tree/index.ts';
+import { internAuthor, noAuthorship } from '../../../src/core/tree/index.ts';
 import {
   History,
   listHistoryBlocks,
@@ -19,7 +19,7 @@ const tagBySeconds = { 100: '1:0000000a', 150: 7, 200: 7, 300: 8 };
 /** Writes etcd revisions 2 to 4 at the times 100, 200 and 300, with other writes in between. */
 function setUp() {
   const [driver, history] = [new Driver(), new History(options)];
-  driver.found({}, {}, newestVersion);
+  driver.found();
   history.resetTo(driver.state);
   const apply = (wallSeconds, command) => {
     driver.authorship = wallSeconds

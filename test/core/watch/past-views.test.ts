@@ -66,7 +66,7 @@ test('a past view matches the tree at its revision, regardless of later writes a
   fc.assert(
     fc.property(fc.array(action, { maxLength: 400, size: 'max' }), (actions) => {
       const [driver, history] = [new Driver(undefined, false), new History(generousOptions)];
-      driver.found({ '/f/1': 'first' }, {}, 2);
+      driver.found({ '/f/1': 'first' });
       history.resetTo(driver.state);
       const expected = new Map<number, ReturnType<typeof contents>>();
       // The first revision that the latest view serves. An entry that takes no revision modifies
@@ -97,7 +97,7 @@ test('a past view matches the tree at its revision, regardless of later writes a
 
 test('a past view has the current leases', () => {
   const [driver, history] = [new Driver(undefined, false), new History(generousOptions)];
-  driver.found({ '/f/1': 'first' }, {}, 2);
+  driver.found({ '/f/1': 'first' });
   history.resetTo(driver.state);
   const first = driver.state.revision;
   const written = driver.set('/f/1', 'second');
@@ -138,7 +138,7 @@ test('the values that a large transaction deletes are released without a further
   const take = ({ state, events }) => history.push(state, events);
   // Use a separate function, so that the test's own stack frame does not reference an old state.
   const fillAndDelete = () => {
-    driver.found({}, { valueBytesMax: 300_000 }, 2);
+    driver.found({}, { valueBytesMax: 300_000 });
     history.resetTo(driver.state);
     for (const at of paths) take(driver.set(at, new Uint8Array(300_000)));
     const file = new WeakRef(driver.state.files.get(paths[0]));

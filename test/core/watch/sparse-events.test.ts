@@ -113,14 +113,6 @@ describe('a deletion that counters have pushed out', () => {
       expect(site.read({ unit: 'revision', after: deleted - 1 })).toBe('compacted');
   });
 
-  test('is saved only once earlier releases cannot open the directory', () => {
-    for (const version of [6, 7]) {
-      const { find, site } = setUp(version);
-      site.restart();
-      expect(find() !== undefined).toBe(version === 7);
-    }
-  });
-
   test('is not loaded across a gap in the saved history', () => {
     const { find, site } = setUp();
     site.restart(site.save().slice(-1));

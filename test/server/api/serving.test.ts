@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
 import { obstacleNames } from '../../../src/core/health/index.ts';
-import { type Command, newestVersion } from '../../../src/core/tree/index.ts';
+import type { Command } from '../../../src/core/tree/index.ts';
 import type { Node, NodeStatus } from '../../../src/server/node/index.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/until.ts';
@@ -116,7 +116,6 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
   'all reports agree on the state $name among the voters $voters',
   async ({ name, blocks, voters, verdict, isEtcdOnly, enter }) => {
     const cluster = await Cluster.of(voters, { controller: { silenceMs: 60_000 } });
-    await commit(cluster, { kind: 'raiseVersion', behaviourVersion: newestVersion });
     await commit(cluster, { kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 30 } });
     await cluster.run(200);
     const nodes = [...voters].map(

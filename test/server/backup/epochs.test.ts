@@ -207,6 +207,7 @@ test('finds the epoch of a revision even if epochs were started without the stor
       fakeCluster.states.splice(-1, 1, {
         ...fakeCluster.state,
         revision: epoch * limits.epochJump,
+        lastEvent: { ...fakeCluster.state.lastEvent, kind: 'nop', path: '/' },
       });
     }
     const { one } = copier(fakeCluster.node());

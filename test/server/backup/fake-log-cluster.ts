@@ -6,6 +6,7 @@ import {
   emptyTree,
   encodeSnapshot,
   formatStateDigest,
+  newestVersion,
 } from '../../../src/core/tree/index.ts';
 import { decodeEntry, encodeEntry, encodeEnvelope, toChange } from '../../../src/protocol/index.ts';
 import { idOf, pathOf } from '../../support/cluster.ts';
@@ -37,7 +38,14 @@ export class FakeLogCluster {
     const files = [{ path: pathOf('/made'), body: utf8('1') }];
     const limits = { ...defaultTreeLimits, valueBytesMax: 1000 };
     const { lineage } = this;
-    this.write({ kind: 'found', lineage, name: 'prod', behaviourVersion: 2, limits, files });
+    this.write({
+      kind: 'found',
+      lineage,
+      name: 'prod',
+      behaviourVersion: newestVersion,
+      limits,
+      files,
+    });
   }
 
   /** Returns a cluster that was started from disk images of this one. */

@@ -9,6 +9,7 @@ import { createValueSearch, parseBackupKey } from '../../../src/server/backup/in
 import { mergeIncrements } from '../../../src/server/backup/merge.ts';
 import { createBackupFinder } from '../../../src/server/lifecycle/restore/backup-values.ts';
 import { computeChecksum } from '../../../src/server/values/index.ts';
+import { Driver } from '../../core/tree/driver.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 import { createBackupFixture, dayMs, fullCopyNames, incrementNames } from './fixture.ts';
 
@@ -20,7 +21,6 @@ async function createFixture() {
   const { backupStore, fakeCluster } = fixture;
   const act = (action) => fakeCluster.write({ kind: 'etcd', action });
   const values = [createValue(), createValue(), createValue()];
-  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: 5 });
   act({ kind: 'enable', historyBytesMax: 1e6 });
   act({ kind: 'grant', id: 7n, ttlSeconds: 60 });
   fakeCluster.set('/file', values[0]);
@@ -66,9 +66,9 @@ test('scans snapshots of every format, split at any byte', async () => {
     ]);
   };
   expect(scan(fakeCluster.state)).toEqual(expect.arrayContaining(values));
-  const { fakeCluster: old } = await createBackupFixture();
   for (const behaviourVersion of [2, 3, 4]) {
-    old.write({ kind: 'raiseVersion', behaviourVersion });
+    const old = new Driver();
+    old.found({}, { valueBytesMax: 2 ** 20 }, behaviourVersion);
     old.set('/file', values[0]);
     expect(scan(old.state)).toContainEqual(values[0]);
   }

@@ -31,7 +31,6 @@ async function createRestartedNode({ stampErrorMs = 0 } = {}) {
       writes.push({ wallMs: now(), revision: fakeCluster.state.revision });
     }
   };
-  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: 5 });
   await write(3);
   const snapshot = fakeCluster.state;
   fakeCluster.compacted = fakeCluster.index;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { keySpaceFile } from '../../../src/core/paths/index.ts';
-import { newestVersion, parseKeySpace } from '../../../src/core/tree/index.ts';
+import { parseKeySpace } from '../../../src/core/tree/index.ts';
 import { decodeEntry } from '../../../src/protocol/index.ts';
 import { recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { claimAfter } from '../../../src/server/backup/history/grants.ts';
@@ -179,7 +179,6 @@ describe('new-epoch with the store', () => {
   test('with --force supersedes a running cluster, and finds the last keys that it issued', async () => {
     const { clock, newEpoch, production, running } = await withProduction();
     const image = production.clone();
-    production.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
     const path = keySpaceFile('s');
     const take = () =>
       production.write({

@@ -1,7 +1,7 @@
 // The unique keys that an epoch issues after it starts from a restored state.
 import { expect, test } from 'vitest';
 import { decodeUtf8 } from '../../../src/base/index.ts';
-import { listKeySpacesOnHold, newestVersion } from '../../../src/core/tree/index.ts';
+import { listKeySpacesOnHold } from '../../../src/core/tree/index.ts';
 import { listIncrements } from '../../../src/server/backup/catalogue.ts';
 import { findCluster } from '../../../src/server/backup/index.ts';
 import { mergeIncrements } from '../../../src/server/backup/merge.ts';
@@ -20,7 +20,6 @@ const take = (space, form, overrides = {}) => ({
 async function createKeyFixture() {
   const { clock, fakeCluster, store, backupStore, copier, beginEpoch, busy } =
     await createBackupFixture();
-  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   const { one } = copier();
   const takeAll = () => {
     fakeCluster.write(take('tickets', 'number'));
@@ -82,7 +81,6 @@ test('a new epoch suspends issuing keys if the backup is too damaged to tell whi
 
 test('a new epoch uses the latest `skip` setting of a key space, even if it was raised after the restored state', async () => {
   const { clock, fakeCluster, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
-  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   fakeCluster.write(take('invoices', 'short', { skip: 100 }));
   const state = fakeCluster.state;
   fakeCluster.write(take('invoices', 'short', { count: 0, begin: 11, skip: 5000 }));

@@ -1,10 +1,8 @@
-// Backups whose behaviour version a reader lacks. test/released runs the released readers.
+// Backups whose behaviour version a reader lacks.
 import { describe, expect, test } from 'vitest';
-import { ClusterError } from '../../../src/base/index.ts';
-import { formatStateDigest, newestVersion } from '../../../src/core/tree/index.ts';
+import { newestVersion } from '../../../src/core/tree/index.ts';
 import { snapshotFormatFor } from '../../../src/core/tree/snapshot/encoder.ts';
-import { decodeIncrement } from '../../../src/protocol/index.ts';
-import { listAllFullCopies, readObject } from '../../../src/server/backup/catalogue.ts';
+import { listAllFullCopies } from '../../../src/server/backup/catalogue.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { findCluster, readEpochEnds } from '../../../src/server/backup/index.ts';
 import { prune } from '../../../src/server/backup/pruning/prune.ts';
@@ -14,16 +12,6 @@ import { createBackupFixture, dayMs, fullCopyNames, incrementNames } from './fix
 const laterVersion = newestVersion + 1;
 const raise = (behaviourVersion) => ({ kind: 'raiseVersion', behaviourVersion });
 const refusal = (text) => ({ code: 'ERR_STORE_REFUSED', message: expect.stringMatching(text) });
-
-/** Returns the index and version of each fence in the store. */
-async function listFences(backupStore) {
-  const fences = [];
-  for (const name of incrementNames(backupStore.store)) {
-    for (const point of (await readObject(backupStore, name, decodeIncrement)).digests)
-      if (/^f+$/.test(point.digest)) fences.push([point.index, point.version]);
-  }
-  return fences;
-}
 
 describe('a log that continues in a later behaviour version', () => {
   async function createLaterLog() {
@@ -103,53 +91,6 @@ describe('a full copy of a later behaviour version', () => {
     const keep = { everyMs: dayMs, dailyMs: 0 };
     const done = await prune(backupStore, { fullCopies, increments }, keep, times, false);
     expect([done.removedCount, fullCopyNames(store).length]).toEqual([1, 1]);
-  });
-});
-
-describe('the copier', () => {
-  test('fences a raise in the increment that contains it, also after a failed upload', async () => {
-    const { backupStore, busy, copier, fakeCluster, restored, store } = await createBackupFixture();
-    const { one } = copier();
-    await busy(1);
-    const { create } = store;
-    store.create = () => Promise.reject(new ClusterError('ERR_STORE_UNREACHABLE', 'down'));
-    const { index } = fakeCluster;
-    for (const version of [3, 4, 5]) fakeCluster.write(raise(version));
-    await busy(2);
-    store.create = create;
-    await busy(10);
-    await one.stop();
-    expect(await listFences(backupStore)).toEqual(
-      [2, 3, 4, 3, 2].map((version, i) => [index + 1 + i, version]),
-    );
-    expect((await restored()).state).toEqual(fakeCluster.state);
-  });
-
-  test('fences every earlier version when it finds the version already raised', async () => {
-    const { backupStore, busy, clock, copied, copier, fakeCluster, restored } =
-      await createBackupFixture();
-    fakeCluster.write(raise(5));
-    await copied(1);
-    const earlier = await listFences(backupStore);
-    const { index } = fakeCluster;
-    // A true digest at the index of a fence must not replace it.
-    const digests = [index, index + 1].map((at) => ({ index: at, version: 5, digest: '' }));
-    await busy(1);
-    for (const point of digests) point.digest = formatStateDigest(fakeCluster.states[point.index]);
-    const { one } = copier(fakeCluster.node({ digests }));
-    await clock.advance(1000);
-    await one.stop();
-    const last = await readObject(
-      backupStore,
-      incrementNames(backupStore.store).at(-1),
-      decodeIncrement,
-    );
-    expect(last.digests.map((point) => point.index - index)).toEqual([0, 1, 2, 3]);
-    expect(await listFences(backupStore)).toEqual([
-      ...earlier,
-      ...[4, 3, 2].map((version, i) => [index + 1 + i, version]),
-    ]);
-    expect((await restored()).state).toEqual(fakeCluster.state);
   });
 });
 

@@ -50,7 +50,6 @@ const clock = { now: () => 0, soon: queueMicrotask, after };
 
 const original = await createBackupFixture();
 const act = (action) => original.fakeCluster.write({ kind: 'etcd', action });
-original.fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: 5 });
 act({ kind: 'enable', historyBytesMax: 1e6 });
 for (const text of ['earlier', 'latest'])
   act({

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget, utf8 } from '../../../src/base/index.ts';
-import { etcdVersion, findEtcdLease, leaseKey } from '../../../src/core/tree/index.ts';
+import { findEtcdLease, leaseKey } from '../../../src/core/tree/index.ts';
 import { EtcdEnabler } from '../../../src/server/autopilot/index.ts';
 import { canGrowTree } from '../../../src/server/node/refusals.ts';
 import { del, put, range, txn } from '../../core/tree/etcd/support.ts';
@@ -14,18 +14,15 @@ async function run(cluster, letter, command) {
 }
 
 const act = (cluster, letter, action) => run(cluster, letter, { kind: 'etcd', action });
-const upgrade = (cluster) =>
-  run(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: etcdVersion });
 
 async function startEnabled(letters, node = {}) {
   const cluster = await Cluster.of(letters, { controller: null, node });
-  await upgrade(cluster);
   await act(cluster, 'A', { kind: 'enable', historyBytesMax: 2 ** 20 });
   await cluster.converge();
   return cluster;
 }
 
-test('enabling waits for the upgrade and for /etcd to be removed, logs each reason once, and sizes the history by the smallest quota', async () => {
+test('enabling waits for /etcd to be removed, logs the reason once, and sizes the history by the smallest quota', async () => {
   const cluster = await Cluster.of('AB', { controller: null });
   await cluster.write('A', '/etcd/old', 'x');
   const files = [{ name: 'quota', body: utf8('4000000') }];
@@ -35,16 +32,12 @@ test('enabling waits for the upgrade and for /etcd to be removed, logs each reas
   const memory = { quotaBytes: 8_000_000, diskQuotaBytes: null };
   void new EtcdEnabler({ node, clock: cluster.clock, logger: lineLogger(log), memory }).start();
   await cluster.run(2000);
-  await upgrade(cluster);
-  await cluster.run(2000);
   expect(node.view().etcd).toBeNull();
   await cluster.remove('A', '/etcd/old');
   await cluster.until(() => node.view().etcd !== null, 'the API is enabled');
   expect(node.view().etcd.historyBytesMax).toBe(1_000_000);
   expect(log).toEqual(
-    ['finish-upgrade', '/etcd already exists', 'etcd API enabled'].map((text) =>
-      expect.stringContaining(text),
-    ),
+    ['/etcd already exists', 'etcd API enabled'].map((text) => expect.stringContaining(text)),
   );
 });
 

@@ -1,7 +1,6 @@
 // @slow
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { newestVersion } from '../../../src/core/tree/index.ts';
 import { Cluster, idOf } from '../../support/cluster.ts';
 
 /**
@@ -15,7 +14,6 @@ async function guardedCluster() {
     requestUpload: () => expedited.push(letter),
   });
   const cluster = await Cluster.of('ABC', { copiers: { A: copierOf('A'), B: copierOf('B') } });
-  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await cluster.run(100);
   /** The backup catches up with the leader. */
   const store = async (fields = {}) => {
@@ -274,7 +272,6 @@ test.each([
 
 test('keys are never held back in a cluster without a backup', async () => {
   const cluster = await Cluster.found();
-  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   const outcome = cluster.propose('A', {
     ...{ kind: 'takeKeys', space: 'invoices', form: 'short', count: 1000, random: 1 },
     ...{ start: null, skip: 1, begin: null },

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
-import { findEtcdLease, newestVersion } from '../../../src/core/tree/index.ts';
+import { findEtcdLease } from '../../../src/core/tree/index.ts';
 import { listObstacles } from '../../../src/server/api/rpc/common/obstacles.ts';
 import { del, put, txn } from '../../core/tree/etcd/support.ts';
 import { Cluster } from '../../support/cluster.ts';
@@ -21,7 +21,6 @@ const act = (cluster, action) => run(cluster, { kind: 'etcd', action });
 /** Deleting the keys takes longer than the timeout of a request. */
 async function startFilled(letters) {
   const cluster = await Cluster.of(letters, { controller: null, node: { applyStepDelayMs: 100 } });
-  await run(cluster, { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await act(cluster, { kind: 'enable', historyBytesMax: 2 ** 20 });
   await act(cluster, { kind: 'grant', id: 1n, ttlSeconds: 10 });
   for (const key of keys) await act(cluster, txn(put(key, 'v', { lease: 1n })));
@@ -91,16 +90,6 @@ test('too many events end the native watches that they may concern, and no other
   await act(cluster, txn(del('/big/', '/big0')));
   await act(cluster, txn(put('/other/a')));
   expect(seen).toEqual(['/** compacted', '/etcd/big/7= compacted', '/etcd/other/* /etcd/other/a=']);
-});
-
-test('a command that release 0.3.0 cannot receive is proposed only after the upgrade', async () => {
-  const cluster = await Cluster.of('AB', { controller: null });
-  await run(cluster, { kind: 'raiseVersion', behaviourVersion: 4 });
-  await act(cluster, { kind: 'enable', historyBytesMax: 2 ** 20 });
-  const large = txn(put('a', '', { value: new Uint8Array(limits.frameBytesMax) }));
-  expect((await act(cluster, large)).error.code).toBe('ERR_TOO_LARGE');
-  await run(cluster, { kind: 'raiseVersion', behaviourVersion: newestVersion });
-  expect((await act(cluster, large)).value.outcome.kind).toBe('decided');
 });
 
 test('a lease expires although large entries keep following each other', async () => {

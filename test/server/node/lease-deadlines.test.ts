@@ -99,19 +99,6 @@ describe('a long lease', () => {
     expect(afterMs).toBeLessThan(beforeMs + slackMs + 100);
   });
 
-  test('gets a deadline in the log only once the cluster upgrade is finished', async () => {
-    const cluster = await Cluster.found({ node: { timing } });
-    const lease = await grant(cluster);
-    const before = lastIndex(cluster);
-    await cluster.run(2000);
-    expect(await leftAt(cluster, 'A', lease, true)).toBe(lengthMs);
-    await cluster.run(2000);
-    expect(lastIndex(cluster)).toBe(before);
-    await raise(cluster);
-    await cluster.until(() => stored(cluster, 'A', lease)?.deadline !== null, 'it has a deadline');
-    expect(await leftAt(cluster, 'A', lease)).toBeGreaterThan(1500);
-  });
-
   test('shares the log entries for its deadline with thousands of other leases', async () => {
     const cluster = await start('A');
     const grants = Array.from({ length: 5000 }, () => askGrant(cluster));

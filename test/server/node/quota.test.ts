@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget } from '../../../src/base/index.ts';
-import { defaultTreeLimits, newestVersion, treeUsage } from '../../../src/core/tree/index.ts';
+import { defaultTreeLimits, treeUsage } from '../../../src/core/tree/index.ts';
 import { Quota } from '../../../src/server/node/writes/quota.ts';
 import { Driver } from '../../core/tree/driver.ts';
 import { EtcdDriver, put, txn } from '../../core/tree/etcd/support.ts';
@@ -114,7 +114,6 @@ test('a node restarts on data above its quota, and a new member catches up by sn
   const options = withQuota(200 * kib);
   Object.assign(options.node, { snapshotEveryBytes: 20 * kib, catchUpLogBytes: 0 });
   const cluster = await Cluster.of('A', options);
-  await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await fill(cluster, 'A');
   await cluster.kill('A');
   options.node.memory = budget({ quotaBytes: 50 * kib });
@@ -130,7 +129,6 @@ test('a member rejects a snapshot that does not fit, and catches up once the dat
   const options = withQuota(100 * mib);
   Object.assign(options.node, { snapshotEveryBytes: 2 * mib, catchUpLogBytes: 0 });
   const cluster = await Cluster.of('A', options);
-  await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   for (let i = 0; i < 7; i++) await outcomeOf(cluster, 'A', set(`/f/${i}`, mib));
   options.node.memory = budget({ treeAndSnapshotBytes: 3 * mib });
   cluster.start('B');
@@ -146,7 +144,7 @@ test('a member rejects a snapshot that does not fit, and catches up once the dat
 test('sessions cannot grow without bound at the quota', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
-  driver.found({}, defaultTreeLimits, 3);
+  driver.found({}, defaultTreeLimits);
   const quota = new Quota({ id: idOf('A'), memory: budget({ quotaBytes: mib }), applier: driver });
   const alone = { session: 0, seq: 0, ackedBelow: 0 };
   const grant = { kind: 'grant', lengthMs: 5000, window: 1024 };
@@ -163,7 +161,7 @@ test('sessions cannot grow without bound at the quota', () => {
 test('a cluster that is full of leases still opens a session and accepts a large delete in it', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
-  driver.found({}, defaultTreeLimits, 3);
+  driver.found({}, defaultTreeLimits);
   const memory = budget({ quotaBytes: 8 * mib });
   const quota = new Quota({ id: idOf('A'), memory, applier: driver });
   const alone = { session: 0, seq: 0, ackedBelow: 0 };
@@ -178,7 +176,7 @@ test('a cluster that is full of leases still opens a session and accepts a large
 test('responses that a session retains count towards the quota, and cannot grow without bound', () => {
   const driver = new Driver(undefined, false);
   driver.members({ voters: 'A' });
-  driver.found({}, defaultTreeLimits, 3);
+  driver.found({}, defaultTreeLimits);
   const quota = new Quota({ id: idOf('A'), memory: budget({ quotaBytes: mib }), applier: driver });
   const grant = { kind: 'grant', lengthMs: 5000, window: 1024 };
   const [session, other] = [grant, grant].map((it) => driver.command(it).reply.lease);
@@ -235,7 +233,6 @@ test.each([
   'with values on disk, the %s quota rejects new data until a delete',
   async (resource, options, flag) => {
     const cluster = await Cluster.of('A', options);
-    await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
     expect(await fill(cluster, 'A')).toBe('ERR_QUOTA_EXCEEDED');
     expect(used(cluster, 'A')).toBeGreaterThan(300 * kib);
     const { error } = await cluster.write('A', '/new', '');
@@ -253,7 +250,6 @@ test.each([
   'the leader compacts the etcd history to half of the %s quota @slow',
   async (_, options, length, count, min, max) => {
     const cluster = await Cluster.of('A', options);
-    await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
     await outcomeOf(cluster, 'A', {
       kind: 'etcd',
       action: { kind: 'enable', historyBytesMax: 1024 * mib },

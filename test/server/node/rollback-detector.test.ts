@@ -58,11 +58,6 @@ function deliverReport(starts, from, letter, more = {}) {
   return starts.onReport(from, 'a:1', false, encodeStartsReport(report));
 }
 
-test('accepts the 33 starts that a node of an earlier release reports after many restarts', () => {
-  const own = Array.from({ length: 33 }, (_, i) => ({ ...start('M'), boot: bootNumber(i + 1) }));
-  expect(deliverReport(started().starts, peer, 'M', { own })).toBe(null);
-});
-
 test('tells a node on an outdated data directory whether the original node is still running, even at the same address', () => {
   const { starts } = started();
   const isElsewhere = () => decodeStartsReport(starts.encodeReport(peer, false)).isElsewhere;

@@ -36,7 +36,6 @@ class TransferHarness {
   /** Receivers that may install a snapshot in their next loop iteration. */
   readonly arrived: string[] = [];
   readonly values = { lost: this.lostValues };
-  peerVersion = 7;
   commitIndex = 0;
   isWriting = false;
   freeBytes = Infinity;
@@ -51,7 +50,7 @@ class TransferHarness {
       clock: this.clock,
       links: {
         send: (to, frame) => this.carry(letterOf(to), frame),
-        getProtocolVersion: () => this.peerVersion,
+        getProtocolVersion: () => 10,
         unsentBytes: () => (this.#freeAtMs > this.clock.now() ? 1 : 0),
       },
       applier: { isFrozen: false },
@@ -184,10 +183,9 @@ test('a snapshot arrives complete and durable despite lost and duplicated chunks
 });
 
 test.each([
-  ['blocks to a peer with value files', 7, true, [0x80]],
-  ['the portable form to a peer of release 0.4.0', 6, true, [3]],
-  ['the portable form once a peer without a disk has declined blocks', 7, false, [0x80, 3]],
-])('sends %s', async (_, peerVersion, hasDisk, firstBytes) => {
+  ['blocks to a peer with value files', true, [0x80]],
+  ['the portable form once a peer without a disk has declined blocks', false, [0x80, 3]],
+])('sends %s', async (_, hasDisk, firstBytes) => {
   const openValues = async () =>
     new Values(await ValueFiles.open(memoryDisk(), { ...valueDefaults, valueCacheBytes: 0 }));
   const state = { ...big(3), behaviourVersion: diskValuesVersion };
@@ -198,7 +196,6 @@ test.each([
   const openLatest = async () => toPortableSnapshot(await openStored(), values);
   Object.assign(harness.source.snapshots, { openStored, openLatest });
   Object.assign(harness.values, { files: values.files, hasValueFiles: true, hold: () => () => {} });
-  harness.peerVersion = peerVersion;
   const receiver = harness.join('B', hasDisk ? await openValues() : new Values());
   harness.send('B', state);
   await harness.clock.advance(500);

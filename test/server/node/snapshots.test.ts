@@ -182,11 +182,13 @@ test('a new member is refused if the upgrade is finished while it waits for the 
   const node = { snapshotEveryBytes: 100_000, catchUpLogBytes: 500 };
   const cluster = await Cluster.of('A', { controller: null, node });
   await fill(cluster, 100);
-  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
+  const view = cluster.node('A').view.bind(cluster.node('A'));
   const outcome = cluster
     .node('A')
     .changeMembership({ kind: 'add', id: idOf('C'), address: 'C:8046' }, null)
     .catch((error: unknown) => error);
+  cluster.fail.add('A');
+  cluster.node('A').view = () => ({ ...view(), behaviourVersion: newestVersion + 1 });
   await cluster.run(3000);
   expect(await outcome).toMatchObject({
     code: 'ERR_MEMBERSHIP_REFUSED',

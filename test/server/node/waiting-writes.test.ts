@@ -204,7 +204,6 @@ test('a follower whose log grows too large during a snapshot falls behind, and c
 
 test("many subtree deletions do not all enter the log before another client's write", async () => {
   const cluster = await Cluster.of('A', withBudget({}));
-  await settle(cluster, [cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: 5 })]);
   const applied = [];
   const propose = (command) => {
     const waiter = { onApplied: () => applied.push(command.kind), onFailed: () => {} };

@@ -49,7 +49,7 @@ A running program may reconnect; "doozerd --clients-per-ip" limits its connectio
             or - if it has sent nothing yet
   PROGRAM   the name that the client reports, set by the "client" option of connect()
 
-Exit status 1 if there is no connection from <address>, 2 if a node did not respond or runs a release that is too old.
+Exit status 1 if there is no connection from <address>, 2 if a node did not respond.
 
 With --json, each line is {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
 "requestsPerSecond", "waits", "unsentBytes"}. Without <address>, "connections" and "nodes" replace "port", "node" and

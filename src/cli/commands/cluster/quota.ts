@@ -13,7 +13,6 @@ import type { Flag } from '../../arguments/flags.ts';
 import { parsePathArgument } from '../../arguments/path-argument.ts';
 import { writeBuffered } from '../../files/buffered-output.ts';
 import { adviseOnMissingPath } from '../../files/missing-path.ts';
-import { explainOlderNode } from '../../operators/older-node.ts';
 import { formatTable } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { jsonLine } from '../../output/output.ts';
@@ -64,7 +63,7 @@ With --json, each line is {"path", "files", "filesMax", "bytes", "bytesMax"}, wh
           'Error: name a directory, as in "doozer quota /shop --files 10000"',
           status.usage,
         );
-      const quotas = await listQuotas(await context.connect());
+      const quotas = await (await context.connect()).admin.quotas();
       if (quotas.length === 0) context.printNotice('doozer: no quotas');
       await print(context, quotas);
       return status.done;
@@ -113,11 +112,8 @@ function parseChanges({ bytes, files, remove }: Context['flags']): Partial<Quota
   return { ...files, ...bytes };
 }
 
-const listQuotas = (client: Client): Promise<readonly QuotaEntry[]> =>
-  client.admin.quotas().catch(explainOlderNode('use quotas'));
-
 const findQuota = async (client: Client, path: Path): Promise<QuotaEntry | undefined> =>
-  (await listQuotas(client)).find((entry) => entry.path === path);
+  (await client.admin.quotas()).find((entry) => entry.path === path);
 
 async function remove(context: CommandContext, path: Path, guard: number): Promise<void> {
   const client = await context.connect();
@@ -136,15 +132,12 @@ async function set(
   if (existing?.kind === 'file')
     throw new CliError(`Error: ${path} is a file; set the quota on its directory`);
   const file = toQuotaFile(path);
-  const revision = await client.set(file, formatQuotaLimits(wanted), guard);
+  await client.set(file, formatQuotaLimits(wanted), guard);
   const stored = await findQuota(client, path);
-  if (stored === undefined) {
-    // Before the upgrade is finished, the file is an ordinary one, and it would never take effect.
-    await client.delete(file, revision);
+  if (stored === undefined)
     throw new CliError(
-      `Error: the quota of ${path} did not take effect; upgrade all nodes, run "doozer finish-upgrade", and set it again`,
+      `Error: the quota of ${path} is not in effect; check "doozer status", and set it again`,
     );
-  }
   if (existing === null)
     context.printNotice(
       `doozer: warning: ${path} does not exist yet${await adviseOnMissingPath(context, path)}`,

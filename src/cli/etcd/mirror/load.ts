@@ -60,7 +60,7 @@ export const loadSnapshot = (
     const { client, commands } = target;
     const hasKeys = (await client.stat(etcdDirectory)) !== null;
     await checkCluster(client, size, hasKeys ? await measureOtherFiles(target) : null);
-    await commands.acceptsUsers(auth);
+    await commands.checkUsersAllowed(auth);
     const split = splitLastRevision(snapshot);
     await beforeWriting(snapshot);
     await commands.begin();

@@ -1,5 +1,5 @@
 // The doozer cluster that holds the mirror.
-import { ClusterError, formatEpoch, type Lineage, must, sameLineage } from '../../../base/index.ts';
+import { formatEpoch, type Lineage, must, sameLineage } from '../../../base/index.ts';
 import { parseUri } from '../../../client/connect/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { type MirrorRecord, parseMirrorRecord } from '../../../core/health/index.ts';
@@ -49,26 +49,7 @@ export class MirrorTarget {
     const lineage = must((await client.admin.members()).lineage, 'a serving cluster has an id');
     const uri = parseUri(context.uri);
     const target = new MirrorTarget(client, lineage, (uri.kind === 'uri' && uri.secret) || '');
-    await target.#checkVersion();
     return target;
-  }
-
-  /** The trial belongs to no import, so it changes nothing. */
-  async #checkVersion(): Promise<void> {
-    try {
-      await this.commands.propose({ kind: 'mirrorRecord', importId: 0, record: null });
-    } catch (error) {
-      if (
-        !(
-          error instanceof ClusterError &&
-          ['ERR_UNKNOWN_VERB', 'ERR_BAD_ARGUMENT'].includes(error.code)
-        )
-      )
-        throw error;
-      throw new MirrorError(
-        'the cluster cannot have a mirror yet; upgrade all its nodes to release 0.5, and run "doozer finish-upgrade"',
-      );
-    }
   }
 
   /** The id under which the cluster serves the etcd API. */

@@ -12,7 +12,6 @@ import {
   createEtcdRequestLimits,
   type EtcdRequestLimits,
   type EtcdState,
-  getEtcdRequestLimits,
   isEtcdLoading,
 } from '../../../core/tree/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
@@ -65,14 +64,10 @@ export class ServiceContext {
     return must(this.node.view().etcd, 'calls are admitted only once the etcd API is enabled');
   }
 
-  /** Returns this node's limits, as far as the behaviour version allows them. */
+  /** Returns this node's limits. */
   getRequestLimits(): EtcdRequestLimits {
-    const { bytesMax, operationsMax } = getEtcdRequestLimits(this.node.view().behaviourVersion);
     const { etcdRequestBytesMax, etcdTxnOperationsMax } = this.server.limits;
-    return createEtcdRequestLimits(
-      Math.min(bytesMax, etcdRequestBytesMax),
-      Math.min(operationsMax, etcdTxnOperationsMax),
-    );
+    return createEtcdRequestLimits(etcdRequestBytesMax, etcdTxnOperationsMax);
   }
 
   getMemberId(id: NodeId): bigint {

@@ -64,9 +64,9 @@ const describeLimits = (
   keyTooLong: `the path of a key may have ${limits.pathBytesMax} bytes`,
   tooManyNestedOperations: `a transaction may have ${itemsMax} compares and operations at all levels`,
   compareTooLarge: `the compares of a transaction may examine ${limits.etcdCompareWorkMax} keys`,
-  tooManyDeletes: `a request may delete ${limits.etcdDeleteKeysMax} keys with a total length of ${limits.etcdDeleteKeyBytesMax} bytes, until "doozer finish-upgrade" is run`,
+  tooManyDeletes: `a request may delete ${limits.etcdDeleteKeysMax} keys with a total length of ${limits.etcdDeleteKeyBytesMax} bytes`,
   tooManyReadKeys: `the ranges of a transaction may return ${limits.etcdTxnReadKeysMax} keys besides those of its largest range`,
-  tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long, until "doozer finish-upgrade" is run`,
+  tooManyLeaseKeys: `a lease may have ${limits.etcdDeleteKeysMax} keys, or fewer if they are long`,
 });
 
 /** Describes the limit behind a reason that has no error of its own. */

@@ -26,10 +26,7 @@ export function readChangeHeaders(
   if (text !== 'new' && !isChangeId(text))
     throw new Problem('ERR_BAD_ARGUMENT', `Doozer-Change must be "new" or ${changeIdHint}`);
   const purpose = parsePurpose(String(stated ?? ''), isWebView ? 'web' : 'program');
-  const newId = client.createChangeId();
-  // The cluster records no changes yet, so an undo would not find a given id either.
-  if (newId === null) return null;
-  const changeId = text === 'new' ? newId : text;
+  const changeId = text === 'new' ? client.createChangeId() : text;
   response.setHeader('doozer-change', changeId);
   return { changeId, purpose };
 }

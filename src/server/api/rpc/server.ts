@@ -6,6 +6,7 @@ import {
   InternalErrors,
   limits,
   sanitiseProgramName,
+  tooOldAdvice,
   unlimitedBudget,
   unmapIpv4Address,
   utf8,
@@ -40,7 +41,7 @@ import {
   type WaitCounter,
 } from './common/client-connection.ts';
 import type { ReplicaByConnection } from './common/feed-readers.ts';
-import { evaluateClusterHealth, getNodeHealth, omitWarningsFor } from './common/health.ts';
+import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
 import { listObstacles } from './common/obstacles.ts';
 import { type ClientPort, disconnectAccount } from './common/open-connections.ts';
 import { listExpectedReplicas } from './common/replica-records.ts';
@@ -319,7 +320,7 @@ export class Server {
     if (hello.version < nativeProtocol.oldest) {
       return rejectHandshake(
         'ERR_BAD_FRAME',
-        `Cannot use version ${hello.version} of the native protocol: this node supports ${nativeProtocol.oldest} to ${nativeProtocol.newest}`,
+        `This client or node is too old (native protocol ${hello.version}); ${tooOldAdvice}`,
       );
     }
     if (hello.clusterName !== null && hello.clusterName !== status.clusterName) {
@@ -377,7 +378,7 @@ export class Server {
         client,
         protocolVersion: hello.version,
         health: () => ({
-          ...omitWarningsFor(hello.version, this.health(client.operatorNode !== null)),
+          ...this.health(client.operatorNode !== null),
           oldSecrets: client.operatorNode === null ? null : this.#listOldSecretUsage(),
           optionalSecurity: nodeInfo.describeOptionalSecurity?.() ?? null,
           anonymousAccess: this.#authenticator.anonymousAccess,

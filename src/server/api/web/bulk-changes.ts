@@ -131,7 +131,7 @@ export function* scanChangesPage(
 function isWorthOffering(change: Change): boolean {
   const { first, id, pathPrefix, replacedCount, writtenCount } = change;
   if (countFiles(change) < 2) return false;
-  // Before `finish-upgrade`, commands have no id either.
+  // In the data of early releases, commands have no id either.
   if (id !== null || first.source === undefined) return true;
   // An operator cannot name a change through the etcd API.
   if (writtenCount === 0 && pathPrefix.startsWith(`${etcdDirectory}/`)) return true;

@@ -7,11 +7,10 @@ import {
   noIndex,
   noTerm,
 } from '../../../base/index.ts';
-import { newestVersion } from '../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { unlessArchived } from '../archived.ts';
-import { identifyEntry, noHash } from '../entries.ts';
-import { storeFullCopy, storeSnapshot, toMeta } from '../full-copy.ts';
+import { noHash } from '../entries.ts';
+import { storeSnapshot } from '../full-copy.ts';
 import { ForkError } from '../history/fork.ts';
 import type { EpochRefusal } from '../history/grants.ts';
 import { StoredHistory, type StoredHistoryDeps } from '../history/stored-history.ts';
@@ -26,9 +25,6 @@ import {
   type StoredLogEnd,
   toFullCopyEnd,
 } from '../stored-end.ts';
-import { findBootstrapState } from '../versions/bootstrap-state.ts';
-import { VersionFences } from '../versions/fences.ts';
-import { readStoredVersions } from '../versions/stored-version.ts';
 
 type EpochLogDeps = StoredHistoryDeps & {
   readonly clock: Clock;
@@ -58,8 +54,6 @@ export class EpochLog {
   #lastListedIndex = 0;
   /** The index of the end that was last read from the store. A copy's history forks there. */
   #verifiedEndIndex = -1;
-  /** Replaced whenever the end is read, because earlier fences may not be in the store. */
-  #fences = new VersionFences();
 
   constructor(deps: EpochLogDeps, refusal: EpochRefusal | null) {
     this.#deps = deps;
@@ -93,17 +87,12 @@ export class EpochLog {
     isStopping: boolean,
     signal: AbortSignal,
   ): Promise<StoredLogEnd | null> {
-    const { committed, digests, lineage } = nodeState;
+    const { committed, lineage } = nodeState;
     const last = await readStoredEnd(this.#deps, lineage, committed.index);
     // A stopping node that is behind the store has nothing to copy, and may have no majority to ask.
     if (isStopping && committed.index < last.lastEntry.index) return null;
     if (!(await this.history.isContinuedBy(nodeState, last, this.storedIndex, signal))) return null;
     const { baseName, end } = await readRestorableEnd(this.#deps, lineage, last);
-    this.#fences = new VersionFences(
-      digests.some(({ version }) => version === newestVersion)
-        ? digests
-        : await readStoredVersions(this.#deps, lineage, end.lastEntry.index),
-    );
     this.#baseName = baseName;
     this.#lastListedIndex = last.lastEntry.index;
     this.storedIndex = end.lastEntry.index;
@@ -164,11 +153,8 @@ export class EpochLog {
     const { index } = end.lastEntry;
     const response = await this.history.claimEntries(own, index, isStopping, signal);
     if (response === null) return null;
-    const bootstrapEnd = index === 0 ? await this.#storeBootstrapState(response, signal) : null;
-    if (bootstrapEnd !== null) return bootstrapEnd;
     const clocks = node.takeClockPairs(response);
-    const agreed = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
-    const digests = this.#fences.addTo(agreed, response.entries);
+    const digests = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
     const uploaded = await storeIncrement(this.#deps, end, { ...response, digests }, clocks);
     // A rollback of the store during the upload leaves a gap before it, which a copy would not fill.
     if (await this.isMissing(end)) {
@@ -184,25 +170,9 @@ export class EpochLog {
     this.#listingStartIndex = index + 1;
     this.#uploadedDigestIndex = Math.max(
       this.#uploadedDigestIndex,
-      ...agreed.map((digest) => digest.index),
+      ...digests.map((digest) => digest.index),
     );
     return uploaded;
-  }
-
-  /** Starts the backup with a full copy, if the cluster's behaviour version needs that. */
-  async #storeBootstrapState(
-    { committed, entries }: NodeResponse,
-    signal: AbortSignal,
-  ): Promise<StoredLogEnd | null> {
-    const state = findBootstrapState(entries);
-    if (state === null) return null;
-    this.#catchUpIndex = committed.index;
-    const lastEntry = identifyEntry(entries[state.appliedIndex - 1] as Uint8Array);
-    const wallMs = await this.#deps.node.dateState(toMeta(state), signal);
-    const origin = { wallMs, entryHash: lastEntry.hash, isRestored: false };
-    const name = await storeFullCopy(this.#deps, this.lineage, state, origin);
-    this.#baseName = chunkName(name, 0);
-    return toFullCopyEnd(name, lastEntry, wallMs);
   }
 
   /**

@@ -1,6 +1,6 @@
 // A note is a record about the stored history in the form of an abandoned epoch claim. Members read
 // the next claim every second and restores read all claims, so both find a note without any further
-// request, and earlier releases skip it.
+// request.
 import type { EpochClaim } from '../../../protocol/index.ts';
 import type { StoredEpoch } from '../catalogue.ts';
 

@@ -52,7 +52,7 @@ const responseAgeMsMax = 5000;
  * Polls the boot cluster until this node has joined a cluster (returns `null`) or may bootstrap
  * one. Keeps retrying while the boot cluster is unreachable.
  *
- * @throws ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the boot cluster does not support leases;
+ * @throws ERR_ACCESS_DENIED;
  * ERR_CANCELLED.
  */
 export async function discoverByBootCluster(
@@ -197,8 +197,7 @@ function describePendingEntry(
  * partition.
  */
 const isTransient = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  !['ERR_ACCESS_DENIED', 'ERR_UNKNOWN_VERB', 'ERR_CANCELLED'].includes(error.code);
+  error instanceof ClusterError && !['ERR_ACCESS_DENIED', 'ERR_CANCELLED'].includes(error.code);
 
 function describeUnreachable({ addresses }: BootCluster, self: string, error: unknown): string {
   const hint = addresses.includes(self)
@@ -213,7 +212,6 @@ function toBootClusterError({ addresses }: BootCluster, error: unknown): unknown
   const hint = {
     ERR_ACCESS_DENIED:
       "; the secret is taken from the URI's sk parameter, or else from DOOZERD_SECRET",
-    ERR_UNKNOWN_VERB: '; it runs an older release without leases, which a boot cluster requires',
   }[error.code as string];
   if (hint === undefined) return error;
   const message = `Cannot use the boot cluster at ${addresses.join(', ')}: ${error.message}${hint}`;

@@ -3,7 +3,6 @@ import {
   ClusterError,
   decodeUtf8,
   formatShellCommand,
-  getErrorCode,
   isMember,
   isVoter,
   type NodeId,
@@ -66,11 +65,8 @@ export async function checkMayJoin(
   // An occupant reveals an earlier cluster that started from the same snapshot.
   const source = occupant === undefined ? await client.get(etcdSourceFile, call) : null;
   if (source !== null && decodeUtf8(source.body) === initialEtcdData.description) {
-    // Release 0.4.0 writes no digest, and may not let a new node read that path.
-    const digest = await client.get(etcdDigestFile, call).catch((error: unknown) => {
-      if (getErrorCode(error) === 'ERR_ACCESS_DENIED') return null;
-      throw error;
-    });
+    // The data of release 0.4.0 has no digest.
+    const digest = await client.get(etcdDigestFile, call);
     if (digest === null || decodeUtf8(digest.body) === initialEtcdData.digest) return;
   }
   throw new ClusterError(

@@ -209,15 +209,10 @@ export class ReplicaFeed implements PeerLinks {
     const client = await connect(address, this.#lifetime.signal);
     try {
       const health = await client.admin.health({ timeoutMs: queryTimeoutMs });
-      const { life, nodeId, replicas } = health;
+      const { life, nodeId } = health;
       if (nodeId === node().id) {
         const message = `${address} is this replica itself: name another node with --join`;
         throw new ClusterError('ERR_BAD_ARGUMENT', message);
-      }
-      if (replicas === null) {
-        throw unusableSource(
-          `${address} runs an older release: upgrade the members before the replicas`,
-        );
       }
       if (life === 'draining') throw unusableSource(`${address} is stopping`);
       if (checkReplicaMemory(node(), health) === 'reload') {

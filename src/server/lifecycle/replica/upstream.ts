@@ -35,9 +35,6 @@ export class ReplicaUpstream implements Upstream {
   readonly forwardCommand: Upstream['forwardCommand'] = (command) =>
     this.#requests.request((client) => client.admin.relay(command));
 
-  readonly fetchRevision: Upstream['fetchRevision'] = () =>
-    this.#requests.request((client) => client.revision());
-
   readonly fetchAppliedIndex: Upstream['fetchAppliedIndex'] = () =>
     this.#requests.request((client) => client.admin.barrier());
 

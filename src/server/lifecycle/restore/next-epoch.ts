@@ -23,12 +23,13 @@ import {
 } from '../../../core/paths/index.ts';
 import {
   type Command,
-  etcdVersion,
   fileAt,
+  findRaiseObstacle,
   jumpEtcdRevision,
   type KeySpaceState,
   keysInNextEpoch,
   noAuthorship,
+  oldestServedVersion,
   type TreeState,
   withoutSessions,
 } from '../../../core/tree/index.ts';
@@ -102,9 +103,11 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
       state = command(state, { kind: 'delete', path, guard: -1 });
   }
   const { etcdRevision = 0, isComplete = true } = next;
+  // A cluster that later had the etcd API was past the obstacle.
+  if (etcdRevision > 0 || findRaiseObstacle(state) === null)
+    state = command(state, { kind: 'raiseVersion', behaviourVersion: oldestServedVersion });
   // The API was enabled after the restored state. Enabling it again later would repeat revisions.
   if (etcdRevision > 0 && state.etcd === null) {
-    state = command(state, { kind: 'raiseVersion', behaviourVersion: etcdVersion });
     const action = { kind: 'enable', historyBytesMax: next.etcdHistoryBytesMax ?? 0 } as const;
     state = command(state, { kind: 'etcd', action });
   }

@@ -38,7 +38,7 @@ export class RollbackDetector {
   readonly #confirmation: StartupConfirmation;
   readonly #duplicateIdDetector: DuplicateIdDetector;
   /** The latest start report from each peer, or `null` if its protocol version has none. */
-  readonly #startsReportByPeer = new Map<NodeId, StartsReport | null>();
+  readonly #startsReportByPeer = new Map<NodeId, StartsReport>();
   /**
    * The address from which each peer reported, which may differ from its address in the membership.
    */
@@ -125,16 +125,15 @@ export class RollbackDetector {
   }
 
   /**
-   * Handles the report that `peer` sends on a new link. `bytes` is `null` if its protocol version
-   * has no reports. Returns the reason to reject the link, or `null` to accept it.
+   * Handles the report that `peer` sends on a new link. Returns the reason to reject the link, or `null` to accept it.
    */
   onReport(
     peer: NodeId,
     address: string,
     isLinkedElsewhere: boolean,
-    bytes: Uint8Array | null,
+    bytes: Uint8Array,
   ): string | null {
-    const report = bytes === null ? null : parseStartsReport(bytes);
+    const report = parseStartsReport(bytes);
     if (typeof report === 'string') return report;
     if (peer === this.#deps.id) return this.#onDuplicateIdLink(report);
     this.#evictNonMembers();
@@ -145,8 +144,8 @@ export class RollbackDetector {
       kind: 'membershipReported',
       membershipAt: this.#latestVoterReportedMembershipAt(),
     });
-    const newest = report?.own.at(-1);
-    if (report !== null && newest !== undefined) {
+    const newest = report.own.at(-1);
+    if (newest !== undefined) {
       if (report.yours !== null && lacksStart(this.#bootHistory.savedOwnStarts, report.yours)) {
         this.#markDataOutdated(
           'this data directory is an outdated copy: the node has run since the copy was made',
@@ -178,7 +177,7 @@ export class RollbackDetector {
     this.#confirmation.confirm(peer);
     this.#hasSentFrameByOutdatedPeer.delete(peer);
     if (newest !== undefined) {
-      if (report?.isWaiting === true) this.#bootHistory.setUnconfirmedStart(peer, newest);
+      if (report.isWaiting) this.#bootHistory.setUnconfirmedStart(peer, newest);
       else this.#bootHistory.recordPeerStart(peer, newest);
     }
     return null;
@@ -243,7 +242,7 @@ export class RollbackDetector {
   planRecovery(isStuck: boolean): OlderCopyPlan {
     const { id } = this.#deps;
     const membership = this.latestKnownMembership;
-    const reports = [...this.#startsReportByPeer.values()].filter((report) => report !== null);
+    const reports = [...this.#startsReportByPeer.values()];
     if (this.#duplicateIdDetector.isCertain) return { kind: 'yield' };
     if (this.#duplicateIdDetector.isSuspected) return { kind: 'wait', awaitedMembers: [] };
     const isIntact = (other: NodeId) => {
@@ -298,7 +297,7 @@ export class RollbackDetector {
   get highestKnownTerm(): Term {
     let newest = this.#deps.raft.term;
     for (const report of this.#startsReportByPeer.values()) {
-      if (report !== null && report.term > newest) newest = report.term;
+      if (report.term > newest) newest = report.term;
     }
     return newest;
   }
@@ -308,7 +307,7 @@ export class RollbackDetector {
     let newest: { readonly membership: Membership; readonly membershipAt: Position } =
       this.#deps.raft.view();
     for (const report of this.#startsReportByPeer.values()) {
-      if (report !== null && isLater(report.membershipAt, newest.membershipAt)) newest = report;
+      if (isLater(report.membershipAt, newest.membershipAt)) newest = report;
     }
     return newest.membership;
   }
@@ -338,7 +337,7 @@ export class RollbackDetector {
   #latestVoterReportedMembershipAt(): Position | null {
     let last: Position | null = null;
     for (const [peer, report] of this.#startsReportByPeer) {
-      if (report === null || report.isOlderCopy) continue;
+      if (report.isOlderCopy) continue;
       const { membership, membershipAt } = report;
       if (!isVoter(membership, peer)) continue;
       if (last === null || isLater(membershipAt, last)) last = membershipAt;
@@ -375,16 +374,15 @@ export class RollbackDetector {
    * Handles a link to a node with this node's id. One of the two runs on a copy of the other's data
    * directory.
    */
-  #onDuplicateIdLink(report: StartsReport | null): null {
-    const waitingElsewhere = report?.isWaiting === true ? (report.own.at(-1) ?? null) : null;
-    if (report !== null && waitingElsewhere !== null) {
+  #onDuplicateIdLink(report: StartsReport): null {
+    const waitingElsewhere = report.isWaiting ? (report.own.at(-1) ?? null) : null;
+    if (waitingElsewhere !== null) {
       this.#duplicateIdDetector.setUnconfirmedDuplicate(
         waitingElsewhere.nonce,
         this.#ranLaterThanDuplicate(report),
       );
     }
-    const isRunning = report !== null && !report.isOlderCopy;
-    const theirs = isRunning ? { ...report, isElsewhere: true, waitingElsewhere } : null;
+    const theirs = report.isOlderCopy ? null : { ...report, isElsewhere: true, waitingElsewhere };
     this.#observeDuplicate(this.#deps.id, theirs);
     return null;
   }
@@ -410,14 +408,13 @@ export class RollbackDetector {
     return listMembers(membership).filter((id) => id !== this.#deps.id);
   }
 
-  /** Sends a heartbeat for the current start to peers with protocol version 3 or later. */
+  /** Sends a heartbeat for the current start to the peers. */
   #sendHeartbeat(): void {
     const { raft, outbox, owner } = this.#deps;
     const start = this.#bootHistory.savedOwnStarts.at(-1);
     if (start === undefined) return;
-    for (const [peer, report] of this.#startsReportByPeer) {
-      if (report !== null) outbox.add(peer, { kind: 'beat', term: raft.term, start });
-    }
+    for (const peer of this.#startsReportByPeer.keys())
+      outbox.add(peer, { kind: 'beat', term: raft.term, start });
     owner.wakeLoop();
   }
 

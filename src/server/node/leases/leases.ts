@@ -7,7 +7,6 @@ import {
 } from '../../../base/index.ts';
 import type { Lease, Reply, TreeState } from '../../../core/tree/index.ts';
 import {
-  deadlinesVersion,
   hasEtcdImport,
   importedLeaseOwner,
   isFromEarlierEpoch,
@@ -251,12 +250,8 @@ export class LeaderLeases {
   /** Returns true if the lease has a deadline in the log, or is long enough to need one. */
   #usesLoggedDeadline({ deadline, lengthMs, owner }: Lease): boolean {
     const { state } = this.#deps.applier;
-    const { behaviourVersion } = state;
     if (owner === importedLeaseOwner && hasEtcdImport(state)) return false;
-    return (
-      deadline !== null ||
-      (lengthMs >= this.#longLeaseMsMin && behaviourVersion >= deadlinesVersion)
-    );
+    return deadline !== null || lengthMs >= this.#longLeaseMsMin;
   }
 
   #needsFirstLoggedDeadline(lease: Lease): boolean {

@@ -7,9 +7,6 @@ type LinkReportsDeps = CommonDeps & {
   readonly rollbackDetector: { readonly mayParticipate: boolean };
 };
 
-/** The first version of the peer protocol with the message `unlinked`. */
-const linkReportsPeerVersion = 9;
-
 /**
  * Reports to the leader which voters this node has no link to. Followers need those links only for an
  * election, so the loss of one would otherwise go unnoticed until the leader fails. A node that
@@ -31,7 +28,7 @@ export class LinkReports {
     const { id, links, outbox, owner, raft, rollbackDetector } = this.#deps;
     const { leader, membership, term } = raft;
     if (leader === null || leader === id || !rollbackDetector.mayParticipate) return;
-    if ((links.getProtocolVersion(leader) ?? 0) < linkReportsPeerVersion) return;
+    if (links.getProtocolVersion(leader) === null) return;
     const voters = membership.voters.filter(
       (voter) => voter !== id && links.getProtocolVersion(voter) === null,
     );

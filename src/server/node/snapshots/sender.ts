@@ -28,8 +28,6 @@ export type SnapshotSenderDeps = CommonDeps & {
   };
 };
 
-const blockFormPeerVersion = 7;
-
 /** The maximum of unacknowledged bytes per stream. */
 const windowBytes = 8 * limits.snapshotChunkBytesMax;
 /**
@@ -222,7 +220,7 @@ export class SnapshotSender {
     const { clock, logger, snapshotWriter, values } = this.#deps;
     try {
       const { wantsPortable } = stream;
-      const source = await this.#open(to, stream);
+      const source = await this.#open(stream);
       if (source === null) {
         if (stream.finalRaftMessage === null) snapshotWriter.writeFresh();
         return false;
@@ -254,11 +252,9 @@ export class SnapshotSender {
     }
   }
 
-  async #open(to: NodeId, { wantsPortable }: OutgoingTransfer): Promise<SnapshotSource | null> {
-    const { links, snapshotStore, values } = this.#deps;
+  async #open({ wantsPortable }: OutgoingTransfer): Promise<SnapshotSource | null> {
+    const { snapshotStore, values } = this.#deps;
     if (wantsPortable || !values.hasValueFiles) return snapshotStore.openLatest();
-    if ((links.getProtocolVersion(to) ?? 0) < blockFormPeerVersion)
-      return snapshotStore.openLatest();
     const stored = (await snapshotStore.openStored?.()) ?? null;
     return stored && toBlockSnapshot(stored, values);
   }

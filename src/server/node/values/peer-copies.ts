@@ -1,11 +1,6 @@
 import { ClusterError, limits, type NodeId, noBytes } from '../../../base/index.ts';
-import {
-  diskValuesVersion,
-  type File,
-  isLoaded,
-  type StoredFile,
-} from '../../../core/tree/index.ts';
-import { type NodeMessage, peerVersionFor } from '../../../protocol/index.ts';
+import { type File, isLoaded, type StoredFile } from '../../../core/tree/index.ts';
+import { type NodeMessage } from '../../../protocol/index.ts';
 import type { AsideState, ValueFile, Values } from '../../values/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
@@ -47,7 +42,7 @@ export class PeerCopies {
   /** Resolves with `null` if the peer does not respond. Calls must not overlap. */
   async fetch(peer: NodeId, wanted: readonly StoredValue[]): Promise<readonly Uint8Array[] | null> {
     const { links, outbox, raft, valueWork } = this.#deps;
-    if ((links.getProtocolVersion(peer) ?? 0) < peerVersionFor(diskValuesVersion)) return null;
+    if (links.getProtocolVersion(peer) === null) return null;
     const n = ++this.#lastRequestNumber;
     const identities = wanted.map(toWantedValue);
     let bodies: readonly Uint8Array[] | null = null;

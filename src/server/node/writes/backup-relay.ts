@@ -20,9 +20,6 @@ export type BackupRelayDeps = CommonDeps & {
 
 type BackupMessage = Extract<NodeMessage, { readonly kind: 'backup' }>;
 
-/** The first version of the peer protocol with each message. */
-const peerVersions = { backup: 5, backupConflict: 10 } as const;
-
 /**
  * Shares the progress of the backup among the members, so that only one of them has to poll the
  * backup store.
@@ -80,7 +77,7 @@ export class BackupRelay {
   takeMessageFor(peer: NodeId): NodeMessage | null {
     const { keyGuard, raft } = this.#deps;
     if (raft.role !== 'leader' || !keyGuard.hasConflict) return null;
-    if (this.#warnedPeers.has(peer) || !this.#canReceive(peer, 'backupConflict')) return null;
+    if (this.#warnedPeers.has(peer) || !this.#canReceive(peer)) return null;
     this.#warnedPeers.add(peer);
     return { kind: 'backupConflict', term: raft.term };
   }
@@ -107,15 +104,14 @@ export class BackupRelay {
     this.#send({ kind: 'backup', term: raft.term, hasCopier, isUrgent, progress });
   }
 
-  #send(message: Extract<NodeMessage, { readonly kind: keyof typeof peerVersions }>): void {
+  #send(message: NodeMessage): void {
     const { outbox, owner, peers, rollbackDetector } = this.#deps;
     if (!rollbackDetector.mayParticipate) return;
-    for (const peer of peers.ids())
-      if (this.#canReceive(peer, message.kind)) outbox.add(peer, message);
+    for (const peer of peers.ids()) if (this.#canReceive(peer)) outbox.add(peer, message);
     owner.wakeLoop();
   }
 
-  #canReceive(peer: NodeId, kind: keyof typeof peerVersions): boolean {
-    return (this.#deps.links.getProtocolVersion(peer) ?? 0) >= peerVersions[kind];
+  #canReceive(peer: NodeId): boolean {
+    return this.#deps.links.getProtocolVersion(peer) !== null;
   }
 }

@@ -8,7 +8,7 @@ import {
   type NodeId,
 } from '../../../base/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
-import { diskValuesVersion, type TreeState, treeUsage } from '../../../core/tree/index.ts';
+import { type TreeState, treeUsage } from '../../../core/tree/index.ts';
 
 export type NodeQuotas = Pick<MemoryBudget, 'quotaBytes' | 'diskQuotaBytes'>;
 
@@ -29,7 +29,7 @@ export function findClusterQuotas(
   const smallest: (ClusterQuota | null)[] = [null, null];
   for (const member of [id, ...listMembers(state.membership)]) {
     const quotas = (member === id ? own : undefined) ?? readPublishedQuotas(state, member);
-    for (const quota of listQuotas(state, member, quotas)) {
+    for (const quota of listQuotas(member, quotas)) {
       const slot = quota.countsLargeValues ? 0 : 1;
       if (isSmaller(quota, smallest[slot] ?? null)) smallest[slot] = quota;
     }
@@ -64,12 +64,8 @@ export const historyShareBytes = (quotaBytes: number): number =>
     Math.floor((quotaBytes * limits.etcdHistoryQuotaPercentMax) / 100),
   );
 
-function listQuotas(
-  state: TreeState,
-  limitedBy: NodeId,
-  { quotaBytes, diskQuotaBytes }: NodeQuotas,
-): ClusterQuota[] {
-  if (diskQuotaBytes === null || state.behaviourVersion < diskValuesVersion) {
+function listQuotas(limitedBy: NodeId, { quotaBytes, diskQuotaBytes }: NodeQuotas): ClusterQuota[] {
+  if (diskQuotaBytes === null) {
     return [{ resource: 'memory', countsLargeValues: true, quotaBytes, limitedBy }];
   }
   return [

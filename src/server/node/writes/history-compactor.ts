@@ -1,10 +1,5 @@
 import { limits } from '../../../base/index.ts';
-import {
-  diskValuesVersion,
-  type EtcdAction,
-  type EtcdState,
-  type TreeState,
-} from '../../../core/tree/index.ts';
+import { type EtcdAction, type EtcdState, type TreeState } from '../../../core/tree/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { historyFullness } from './cluster-quotas.ts';
 import type { Quota } from './quota.ts';
@@ -82,7 +77,7 @@ export class HistoryCompactor {
   #measureFullness(): number {
     const { applier, quota } = this.#deps;
     const { state } = applier;
-    if (state.etcd === null || state.behaviourVersion < diskValuesVersion) return 0;
+    if (state.etcd === null) return 0;
     return Math.max(
       this.#measureFullnessOfDisk(state.etcd),
       historyFullness(state, quota.clusterQuotas),

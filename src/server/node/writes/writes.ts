@@ -13,21 +13,20 @@ import {
 } from '../../../base/index.ts';
 import type { Receipt, RefusalReason } from '../../../core/raft/index.ts';
 import {
-  authorsVersion,
+  findRaiseObstacle,
   type InSession,
+  isBelowServedVersion,
   type Reply,
   type TreeState,
 } from '../../../core/tree/index.ts';
 import { decodeEnvelope, encodeEnvelope } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import {
+  awaitingRaiseError,
   awaitingSeedsError,
   canGrowTree,
-  checkCommandSize,
-  checkVersion,
   diskFullError,
   isLargeBatch,
-  limitLabel,
   nodeDivergedError,
   overloadedError,
   proposalTimeoutError,
@@ -48,7 +47,7 @@ import {
   WaitingWrites,
 } from './waiting-writes.ts';
 
-/** Every release treats this reason as transient, and submits the batch again. */
+/** The sender treats this reason as transient, and submits the batch again. */
 const retryLater = 'transferring';
 
 export type WritesDeps = CommonDeps & {
@@ -116,8 +115,6 @@ const waitingShare = 0.8;
 /** One loop iteration starts at most this many waiting writes. */
 const admittedWritesMax = 1024;
 const admittedBytesMax = 8 * batchBytesMax;
-/** The first version of the peer protocol with the rejection reason `quota`. */
-const quotaPeerVersion = 5;
 
 /**
  * Gets commands into the log: submits this node's commands to the leader and, on the leader,
@@ -203,8 +200,7 @@ export class Writes {
       if (clock.now() < this.#leaderDiskFullUntilMs) return diskFullError();
       this.#leaderDiskFullUntilMs = 0;
     }
-    const versionError = checkVersion(command, applier.state.behaviourVersion);
-    if (versionError !== null) return versionError;
+    if (isBelowServedVersion(applier.state) && command.kind !== 'raiseVersion') return 'wait';
     if (priority !== 'normal') return quota.admit(command, inSession, 0);
     const reserved = this.#proposals.reservedQuotaBytes;
     return (
@@ -217,11 +213,9 @@ export class Writes {
     if (typeof reserved !== 'number') return reserved;
     const bytesMax = priority === 'overtaking' ? limits.overtakingWriteBytes : Infinity;
     if (reserved > bytesMax) return 'wait';
-    const { command, waiter, inSession = withoutSession, author = null } = write;
+    const { command, waiter, inSession = withoutSession, author: by = null } = write;
     const { session, seq, ackedBelow } = inSession;
-    const { id, boot, options, applier, wallMs } = this.#deps;
-    const { behaviourVersion } = applier.state;
-    const by = behaviourVersion < authorsVersion ? null : author;
+    const { id, boot, options, wallMs } = this.#deps;
     const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
     const origin = { node: id, boot, n: this.#proposals.nextSequenceNumber };
     // List the fields explicitly: with a spread plus extra fields, V8 creates a new object shape
@@ -233,11 +227,9 @@ export class Writes {
       ackedBelow,
       by,
       wallSeconds,
-      changeTag: limitLabel(write.changeTag, behaviourVersion),
+      changeTag: write.changeTag,
       command,
     });
-    const tooLarge = checkCommandSize(bytes.length, behaviourVersion);
-    if (tooLarge !== null) return tooLarge;
     if (bytes.length > bytesMax) return 'wait';
     this.#proposals.add({
       bytes,
@@ -438,7 +430,10 @@ export class Writes {
   #createUnsentError(isBusy: boolean, waitedMs: number): ClusterError {
     if (this.missingSeedVoterCount > 0)
       return awaitingSeedsError(this.missingSeedVoterCount, getAdvice(this.#deps.options.program));
-    return isBusy && this.#deps.raft.leader !== null
+    const { applier, raft } = this.#deps;
+    if (raft.leader !== null && isBelowServedVersion(applier.state))
+      return awaitingRaiseError(findRaiseObstacle(applier.state));
+    return isBusy && raft.leader !== null
       ? waitedTooLongError(waitedMs)
       : proposalTimeoutError(false, waitedMs);
   }
@@ -534,16 +529,14 @@ export class Writes {
     nowMs: number,
     isUrgent = false,
   ): void {
-    const { id, raft, diskSpace, links, quota, clusterTime } = this.#deps;
+    const { id, raft, diskSpace, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
     if (this.missingSeedVoterCount > 0) return this.#refuse(forward, retryLater, nowMs);
     if (raft.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
       return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : retryLater, nowMs);
     }
     if (from !== id && raft.role === 'leader' && quota.rejectsForwarded(commands)) {
-      // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
-      const knowsQuota = (links.getProtocolVersion(from) ?? 0) >= quotaPeerVersion;
-      return this.#refuse(forward, knowsQuota ? 'quota' : 'diskFull', nowMs);
+      return this.#refuse(forward, 'quota', nowMs);
     }
     const isLogFull = raft.role === 'leader' && this.#deps.snapshotWriter.isLogFull;
     if (isLogFull && !isUrgent && isLargeBatch(commands.map(({ length }) => length))) {

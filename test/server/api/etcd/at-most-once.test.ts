@@ -43,7 +43,7 @@ const lockAndElectionMethods = ['lock', 'unlock', 'campaign', 'proclaim', 'resig
 
 function start(deps = {}) {
   const node = new FakeNode();
-  node.found(6);
+  node.found();
   node.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 30 } });
   const fake = new FakeEtcd(deps, node);
   for (const id of [10n, 11n]) fake.apply({ kind: 'grant', id, ttlSeconds: 60 });

@@ -8,7 +8,7 @@ const watch = { createRequest: { key } };
 
 test('rejects calls with code 14 until the API is enabled, and during an import', () => {
   const node = new FakeNode();
-  node.found(4);
+  node.found();
   const fake = new FakeEtcd({}, node);
   expect(fake.call('put', { key }).code).toBe(14);
   expect(fake.call('put', { key }).status).toContain('not enabled');

@@ -40,7 +40,7 @@ const roundTrip = (type: Method['request'], message: unknown) =>
 
 export function createEnabledNode(): FakeNode {
   const node = new FakeNode();
-  node.found(4);
+  node.found();
   node.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 30 } });
   return node;
 }

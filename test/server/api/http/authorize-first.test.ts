@@ -1,6 +1,5 @@
 // A client without permission is rejected before its parameters and its body are parsed.
 import { expect, test } from 'vitest';
-import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { ServedNode } from '../listeners/support/served.ts';
 import { openWeb, StreamClient } from '../listeners/support/web.ts';
 import { accessFile } from '../rpc/support/accounts.ts';
@@ -30,7 +29,7 @@ test.each([...writes, 'GET /v1/tree/a?revision=x', 'GET /v1/watch?wait=x'])('%s'
 
 test('rejects a write to a forbidden path before granting a lease', async () => {
   const served = await ServedNode.open({ secrets });
-  served.node.found(authorsVersion);
+  served.node.found();
   served.node.set('/ctl/access/app', accessFile({ read: ['/**'], write: ['/app/**'] }, 'app.x'));
   for (const path of ['/service/web/a', '/other']) {
     const answer = await sendRequest(served, `PUT /v1/tree${path}?length=10s`, {

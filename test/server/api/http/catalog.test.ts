@@ -95,7 +95,7 @@ test('applies permissions, also to a query that is waiting', async () => {
   onTestFinished(() => served.listener.stop());
   const { node } = served;
   const address = served.listener.address();
-  node.found(3);
+  node.found();
   node.set('/service/web/a', instance(1));
   node.set('/service/db/a', instance(2));
   node.set(

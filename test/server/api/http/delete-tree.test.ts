@@ -4,9 +4,9 @@ import { ServedNode } from '../listeners/support/served.ts';
 import { accessFile } from '../rpc/support/accounts.ts';
 import { sendRequest } from './support/request.ts';
 
-async function open(version: number, paths: readonly string[], secrets = { rw: '', ro: '' }) {
+async function open(paths: readonly string[], secrets = { rw: '', ro: '' }) {
   const served = await ServedNode.open({ secrets });
-  served.node.found(version);
+  served.node.found();
   for (const path of paths) served.node.set(path, '');
   const left = () =>
     [...served.node.state.files.entries()].map(([at]) => at).filter((at) => !/^\/ctl/.test(at));
@@ -17,9 +17,9 @@ async function open(version: number, paths: readonly string[], secrets = { rw: '
 
 const many = Array.from({ length: 1100 }, (_, i) => `/a/${10_000 + i}`);
 
-describe.each([3, 4])('under behaviour version %i', (version) => {
+describe('a recursive DELETE', () => {
   test('deletes a directory, a file or nothing', async () => {
-    const { left, node, remove } = await open(version, [...many, '/ab', '/b']);
+    const { left, node, remove } = await open([...many, '/ab', '/b']);
     const expected = { path: '/a', revision: 2202, deleted: 1100, kept: 0 };
     expect((await remove('/a?recursive')).json).toEqual(expected);
     expect((await remove('/a?recursive')).json).toEqual({ ...expected, deleted: 0 });
@@ -29,7 +29,7 @@ describe.each([3, 4])('under behaviour version %i', (version) => {
   });
 
   test('deletes nothing if a file is newer than the guard', async () => {
-    const { left, remove } = await open(version, many);
+    const { left, remove } = await open(many);
     const conflict = { status: 412, code: 'ERR_REV_MISMATCH', effect: 'none', deleted: 0 };
     expect((await remove('/a?recursive&guard=1099')).json).toMatchObject(conflict);
     expect(left()).toEqual(many);
@@ -37,7 +37,7 @@ describe.each([3, 4])('under behaviour version %i', (version) => {
   });
 
   test('reports how many files were deleted before an error', async () => {
-    const { left, node, remove } = await open(version, many);
+    const { left, node, remove } = await open(many);
     const propose = node.propose.bind(node);
     node.propose = (...args) => {
       if (left().length < many.length) node.failsWith = new ClusterError('ERR_NO_LEADER', 'none');
@@ -62,7 +62,7 @@ test.each([
   ['/ctl/x?recursive', {}],
   ['/*?recursive', {}],
 ])('rejects %s %o', async (target, headers) => {
-  const { node, remove } = await open(4, ['/a/b', '/ctl/x']);
+  const { node, remove } = await open(['/a/b', '/ctl/x']);
   expect((await remove(target, headers)).status).toBe(400);
   expect(node.state.revision).toBe(2);
 });
@@ -80,7 +80,7 @@ test.each([
   [[], ['/service/**'], '/service/web', 200, files.slice(3)],
   [[], ['/**'], '/', 200, files],
 ])('with read %j and write %j, deleting %s gives %i', async (read, write, path, status, gone) => {
-  const { left, node, remove } = await open(4, files, { rw: 'rw-secret', ro: 'ro-secret' });
+  const { left, node, remove } = await open(files, { rw: 'rw-secret', ro: 'ro-secret' });
   node.set('/ctl/access/app', accessFile({ read, write }, 'app.x'));
   const response = await remove(`${path}?recursive&guard=99`, { authorization: 'Bearer app.x' });
   expect(response.status).toBe(status);

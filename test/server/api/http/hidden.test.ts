@@ -18,7 +18,7 @@ async function openFixture() {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   await served.listener.start();
   onTestFinished(() => served.listener.stop());
-  served.node.found(3);
+  served.node.found();
   return { node: served.node, web: at, http: `http://${served.listener.address()}/v1/tree` };
 }
 

@@ -3,7 +3,6 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { jsonLike, validInstance } from '../../../support/json-shapes.ts';
 import { scale } from '../../../support/scale.ts';
 import { ServedNode } from '../listeners/support/served.ts';
@@ -39,7 +38,7 @@ async function expectHandled(
 
 async function open(): Promise<ServedNode> {
   const served = await ServedNode.open({ shouldRethrow: false });
-  served.node.found(authorsVersion);
+  served.node.found();
   return served;
 }
 

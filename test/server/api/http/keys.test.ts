@@ -5,7 +5,7 @@ import { sendRequest } from './support/request.ts';
 /** Opens a node whose cluster supports unique keys. */
 async function open(secrets?: { rw: string; ro: string }): Promise<ServedNode> {
   const served = await ServedNode.open(secrets === undefined ? {} : { secrets });
-  served.node.found(3);
+  served.node.found();
   return served;
 }
 

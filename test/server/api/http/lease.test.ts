@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { authorsVersion, leaseKey } from '../../../../src/core/tree/index.ts';
+import { leaseKey } from '../../../../src/core/tree/index.ts';
 import { ServedNode } from '../listeners/support/served.ts';
 import { sendRequest } from './support/request.ts';
 
 test('?length gives the file its own lease, and repeating the request only renews it', async () => {
   const served = await ServedNode.open();
   const { node } = served;
-  node.found(2);
+  node.found();
   const put = async (body: string, length: string, headers = {}) => {
     const { json, status } = await sendRequest(served, `PUT /v1/tree/svc?length=${length}`, {
       body,
@@ -38,7 +38,7 @@ test('?length gives the file its own lease, and repeating the request only renew
 test('does not renew a lease shared with other files, and revokes an unused lease', async () => {
   const served = await ServedNode.open();
   const { node } = served;
-  node.found(2);
+  node.found();
   const granted = node.apply({ kind: 'grant', lengthMs: 10_000, window: 0 });
   if (granted.kind !== 'granted') throw new Error('the lease was not granted');
   const { lease } = granted;
@@ -56,7 +56,7 @@ test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"1
   'rejects the length %j and shows a valid example',
   async (length) => {
     const served = await ServedNode.open();
-    served.node.found(authorsVersion);
+    served.node.found();
     const query = encodeURIComponent(length);
     const { json } = await sendRequest(served, `PUT /v1/tree/a?length=${query}`, { body: 'x' });
     expect(json.detail).toBe(
@@ -68,7 +68,7 @@ test.each(['10', '10S', ' 10s ', '0s', '500ms', '1e3s', 'P1D', '-5s', '25h', '"1
 test('revokes the lease when its file is deleted or rewritten with a different length or none', async () => {
   const served = await ServedNode.open();
   const { node } = served;
-  node.found(authorsVersion);
+  node.found();
   const put = (query: string) => sendRequest(served, `PUT /v1/tree/${query}`, { body: 'x' });
   for (const query of ['a?length=24h', 'b?length=24h', 'c?length=24h']) await put(query);
   await sendRequest(served, 'DELETE /v1/tree/a');
@@ -81,7 +81,7 @@ test('revokes the lease when its file is deleted or rewritten with a different l
 test('rewrites the file instead of renewing a lease from an earlier epoch', async () => {
   const served = await ServedNode.open();
   const { node } = served;
-  node.found(2);
+  node.found();
   const put = async () =>
     (await sendRequest(served, 'PUT /v1/tree/a?length=10s', { body: 'x' })).json;
   const lease = () => node.state.files.get('/a' as never)?.lease;
@@ -107,7 +107,7 @@ test.each([
   ['service/web/i/7', '{"address":"10.0.0.5:80"}', 'the path must be /service/NAME/INSTANCE'],
 ])('validates a service instance at %s with body %s: %s', async (path, body, reason) => {
   const served = await ServedNode.open();
-  served.node.found(2);
+  served.node.found();
   const { json, status } = await sendRequest(served, `PUT /v1/tree/${path}?length=10s`, { body });
   expect(status).toBe(reason === null ? 201 : 400);
   if (reason !== null) expect(json.detail).toContain(reason);

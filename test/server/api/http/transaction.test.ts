@@ -4,7 +4,7 @@ import { sendRequest } from './support/request.ts';
 
 async function open() {
   const served = await ServedNode.open();
-  served.node.found(2);
+  served.node.found();
   const transact = (transaction: unknown) =>
     sendRequest(served, 'POST /v1/transaction', { body: JSON.stringify(transaction) });
   return { served, transact };

@@ -75,7 +75,7 @@ test('lists the names in a directory, or with ?recursive its files, one per line
 
 test('returns the author and time of a write', async () => {
   const served = await ServedNode.open();
-  served.node.found(3);
+  served.node.found();
   await sendRequest(served, 'PUT /v1/tree/a', { body: 'x' });
   const by = { name: '', address: '127.0.0.1', time: '2026-12-23T14:05:07Z' };
   const { headers } = await sendRequest(served, 'GET /v1/tree/a');
@@ -104,7 +104,7 @@ test('returns a listing of several pages in full, at one revision', async () => 
 
 test('applies If-Match and If-None-Match to writes atomically, and reports the revision with 412', async () => {
   const served = await ServedNode.open();
-  served.node.found(2);
+  served.node.found();
   const put = async (headers: Record<string, string>) => {
     const { json, status } = await sendRequest(served, 'PUT /v1/tree/a', { headers, body: 'x' });
     return [status, json.revision];
@@ -136,7 +136,7 @@ test('applies If-Match and If-None-Match to writes atomically, and reports the r
 
 test('a conditional write does not recreate a file that is deleted concurrently', async () => {
   const served = await ServedNode.open();
-  served.node.found(2);
+  served.node.found();
   served.node.set('/a', 'x');
   served.node.holdsWrites = true;
   const pending = sendRequest(served, 'PUT /v1/tree/a', {

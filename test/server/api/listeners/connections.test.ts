@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../../src/client/connect/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../src/protocol/native/index.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
 import { ServedNode, type ServedNodeOptions } from './support/served.ts';
@@ -23,7 +24,7 @@ function ask(
     sendReply: (reply: NativeReply) => void replies.push(reply),
     hasCapacity: () => true,
   };
-  const hello = { version: 10, clusterName: null, secret, client: 'test' };
+  const hello = { version: nativeProtocol.newest, clusterName: null, secret, client: 'test' };
   const { session } = server.openNativeSession(hello, sink, () => {}, '127.0.0.1');
   session?.handle(question);
   session?.close();
@@ -94,7 +95,7 @@ test('lists connections with their protocol, program and activity', async () => 
 
 test('does not count pings as requests', async () => {
   const { server } = await open();
-  const hello = { version: 10, clusterName: null, secret: 'w', client: 'test' };
+  const hello = { version: nativeProtocol.newest, clusterName: null, secret: 'w', client: 'test' };
   const sink = { sendReply: () => {}, hasCapacity: () => true };
   const { session } = server.openNativeSession(hello, sink, () => {});
   for (const kind of ['ping', 'self', 'ping'] as const) session?.handle({ kind, tag: 1 });

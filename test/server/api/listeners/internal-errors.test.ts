@@ -1,7 +1,6 @@
 // An unexpected exception in a route, a page or a stream fails only that request.
 import { afterEach, expect, test, vi } from 'vitest';
 import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
-import { authorsVersion } from '../../../../src/core/tree/index.ts';
 import { Preconditions } from '../../../../src/server/api/http/preconditions.ts';
 import { FilterList } from '../../../../src/server/api/web/filter-list.ts';
 import { ServiceCache } from '../../../../src/server/api/web/reports/service-cache.ts';
@@ -38,7 +37,7 @@ test('a route that throws before proposing its write responds with 500 and count
 
 test('a route that throws after proposing its write reports an unknown outcome', async () => {
   const served = await ServedNode.open({ shouldRethrow: false });
-  served.node.found(authorsVersion);
+  served.node.found();
   // The second call follows the grant of the lease.
   vi.spyOn(Preconditions.prototype, 'evaluate')
     .mockReturnValueOnce('holds')

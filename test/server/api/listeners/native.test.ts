@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { type RawData, WebSocket } from 'ws';
 import { limits } from '../../../../src/base/index.ts';
-import { Alarms } from '../../../../src/core/health/index.ts';
 import {
   type ClientHello,
   decodeReplies,
@@ -11,6 +10,7 @@ import {
   encodeRequests,
   type NativeReply,
   type NativeRequest,
+  nativeProtocol,
   type ServerHello,
 } from '../../../../src/protocol/native/index.ts';
 import { until } from '../../../support/until.ts';
@@ -48,7 +48,12 @@ class Client {
   static async greet(served: ServedNode, hello: Partial<ClientHello> = {}): Promise<Client> {
     const client = new Client(served);
     await new Promise((resolve) => client.socket.once('open', resolve));
-    const usual = { version: 6, clusterName: 'test', secret: '', client: 'test' };
+    const usual = {
+      version: nativeProtocol.newest,
+      clusterName: 'test',
+      secret: '',
+      client: 'test',
+    };
     client.socket.send(encodeClientHello({ ...usual, ...hello }));
     await until(() => client.hello !== null);
     return client;
@@ -71,7 +76,7 @@ test('exchanges hellos, then requests and replies', async () => {
   const client = await Client.greet(served);
   expect(client.hello).toMatchObject({
     kind: 'welcome',
-    version: 6,
+    version: nativeProtocol.newest,
     clusterName: 'test',
     nodeId: served.node.id,
     members: [{ address: '127.0.0.1:8046' }, { address: '127.0.0.1:8047' }],
@@ -109,30 +114,6 @@ test('an unsent page stays intact while other pages are encoded', async () => {
     replies.filter(({ files }) => Buffer.from(body).equals(files[0].body)).length;
   expect(countIntact(slow.replies, bodies[0])).toBe(pageCount);
   expect(countIntact(fast.replies.slice(2), bodies[1])).toBe(pageCount);
-});
-
-test("sends only the fields of the client's protocol version", async () => {
-  const host = {
-    alarms: new Alarms(),
-    diskUsage: () => ({ freeBytes: null, dataBytes: null }),
-    meanSyncMs: () => null,
-    backupStatus: () => null,
-    wallClockMs: () => 7,
-    logLevel: () => 'info',
-    lostLogLines: () => 0,
-    setLogLevel: () => undefined,
-    uptimeMs: () => 0,
-  } as const;
-  const served = await ServedNode.open({ host });
-  for (const version of [4, 5]) {
-    const client = await Client.greet(served, { version });
-    expect(client.hello).toMatchObject({ version });
-    client.ask(request('health'));
-    await client.got(1);
-    const { clockMs } = client.replies[0].health;
-    expect(clockMs).toBe(version === 4 ? null : 7);
-    client.socket.close();
-  }
 });
 
 test('rejects a hello with the reason and closes the connection', async () => {
@@ -279,7 +260,7 @@ test('stop() does not report an outcome for a write that it abandoned @slow', as
 
 test('decodes a large message one request at a time, and rejects oversized lists by their length', async () => {
   const served = await ServedNode.open();
-  served.node.found(2);
+  served.node.found();
   const client = await Client.greet(served);
   const ifTrue = Array.from({ length: 100_000 }, () => ({ kind: 'get', path: '/a' }));
   const leases = Array.from({ length: 50_000 }, (_, i) => i + 1);

@@ -27,7 +27,7 @@ test.each(largeReads)(
   'N3: responses to %s are produced as they are read',
   async (_, protocol, one) => {
     const { clock, connect, node, server } = createServer(budget);
-    node.found(5);
+    node.found();
     node.set('/a', large);
     const [slow, leaving] = [connect(protocol), connect(protocol)];
     for (const client of [slow, leaving]) {

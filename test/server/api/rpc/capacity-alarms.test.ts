@@ -10,9 +10,9 @@ import { quietHost } from './support/quiet-host.ts';
 
 const mib = 1024 * 1024;
 
-function setUp(behaviourVersion = 5, hostFields: Partial<Host> = {}) {
+function setUp(hostFields: Partial<Host> = {}) {
   const driver = new Driver(undefined, false);
-  driver.found({}, { leasesMax: 100 }, behaviourVersion);
+  driver.found({}, { leasesMax: 100 });
   const host = { ...quietHost(), alarms: new Alarms(), ...hostFields };
   const { node, clock } = new NativeConversation();
   const monitor = new AlarmMonitor({ node, clock, host });
@@ -67,18 +67,6 @@ test.each<[string, number, (driver: Driver, n: number) => unknown]>([
   expect(check()).toEqual([]);
 });
 
-test('counts leases and sessions together until the upgrade is finished', () => {
-  const { driver, host, check } = setUp(4);
-  for (let n = 0; n < 100; n++) grant(driver, n % 2 === 0 ? 0 : 256);
-  expect(check()).toEqual(['leases-full']);
-  expect(host.alarms.active[0]).toMatchObject({
-    cause: expect.stringContaining('100 leases and sessions'),
-    next: expect.stringContaining('`doozer lease list --summary`'),
-  });
-  driver.command({ kind: 'raiseVersion', behaviourVersion: 5 });
-  expect(check()).toEqual([]);
-});
-
 test('warns about routes only if services exist', () => {
   const { driver, check } = setUp();
   for (let n = 0; n < 0.8 * limits.routeHostsMax; n++) driver.set(`/route/h${n}`);
@@ -111,7 +99,7 @@ test.each([
     connections: { used: connections, max: 100 },
     watches: { used: watches, max: 100 },
   });
-  expect(setUp(5, { clientLoad }).check()).toEqual(names);
+  expect(setUp({ clientLoad }).check()).toEqual(names);
 });
 
 test.each([
@@ -121,5 +109,5 @@ test.each([
   [1000, 4000, ['disk-low']],
 ])('with %i MiB free and %i MiB of data, raises %j', (free, data, names) => {
   const diskUsage = () => ({ freeBytes: free * mib, dataBytes: data * mib });
-  expect(setUp(5, { diskUsage }).check()).toEqual(names);
+  expect(setUp({ diskUsage }).check()).toEqual(names);
 });

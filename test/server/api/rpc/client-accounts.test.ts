@@ -13,7 +13,7 @@ const nodeSecrets = { rw: 'w', ro: 'r' };
 /** Creates the account `app` and returns a connection authenticated with its secret. */
 function connectAsApp(rights: Patterns, files: Readonly<Record<string, string>> = {}) {
   const node = new NativeConversation(nodeSecrets).node;
-  node.found(3);
+  node.found();
   for (const [path, body] of Object.entries(files)) node.set(path, body);
   node.set('/ctl/access/app', accessFile(rights, 'app.one'));
   return new NativeConversation({ ...nodeSecrets, node, secret: 'app.one' });
@@ -140,7 +140,7 @@ test('ends the waits of a revoked secret and rejects its further requests', () =
 
 test('revokes anonymous access once the first account exists', () => {
   const conversation = new NativeConversation({ rw: 'w' });
-  conversation.node.found(3);
+  conversation.node.found();
   conversation.node.set('/x', '1');
   conversation.ask(request('watch', { glob: '/**', from: 1000 }));
   expect(conversation.ask(get('/x'))).toMatch(/^9 value/);
@@ -180,7 +180,7 @@ test('rejects account secrets after a long time without a leader', () => {
 
 test('applies account permissions to a legacy client', () => {
   const conversation = new LegacyConversation(nodeSecrets);
-  conversation.node.found(3);
+  conversation.node.found();
   conversation.node.set('/config/a', '1');
   conversation.node.set('/private/x', '2');
   conversation.node.set('/ctl/access/app', accessFile({ write: ['/config/*'] }, 'app.one'));
@@ -269,7 +269,7 @@ test('audits changes below /ctl and of the log level with client, address and ou
   const lines: string[] = [];
   const options = { ...nodeSecrets, secret: 'w', address: '10.0.0.7', logger: lineLogger(lines) };
   const conversation = new NativeConversation(options);
-  conversation.node.found(3);
+  conversation.node.found();
   const put = (path: string) => ({ kind: 'set', path, body: new Uint8Array(), rev: -1, lease: 0 });
   const exists = { kind: 'exists', path: '/x', exists: true };
   conversation.ask(set(1, '/config', ''));
@@ -296,7 +296,7 @@ test('with -audit, logs changes to matching files without their values', () => {
   const lines: string[] = [];
   const options = { logger: lineLogger(lines), address: '10.0.0.7', audit: ['/config/**', '/a'] };
   const conversation = new NativeConversation(options);
-  conversation.node.found(3);
+  conversation.node.found();
   const line = (what: string, outcome: string) =>
     `info audit ${JSON.stringify({ client: '', from: '10.0.0.7', what, outcome })}`;
   for (const path of ['/config/a/b', '/config', '/a', '/b'])
@@ -316,7 +316,7 @@ test('with -audit, logs changes to matching files without their values', () => {
 test('rejects creating an account when the nodes have no secret', () => {
   const lines: string[] = [];
   const conversation = new NativeConversation({ logger: lineLogger(lines) });
-  conversation.node.found(3);
+  conversation.node.found();
   expect(conversation.ask(set(1, '/ctl/access/app', accessFile({}, 'app.one')))).toBe(
     '1 ERR_ACCESS_DENIED',
   );
@@ -332,14 +332,9 @@ test('rejects creating an account when the nodes have no secret', () => {
   expect(lines[0]).toContain('no operator can administer it');
 });
 
-test('disables accounts before behaviour version 3', () => {
+test('takes no file for an account in data that predates accounts', () => {
   const conversation = new NativeConversation({ rw: 'w', secret: 'w' });
-  conversation.node.found(2);
-  expect(conversation.ask(set(1, '/ctl/access/app', accessFile({}, 'app.one')))).toBe(
-    '1 ERR_ACCESS_DENIED',
-  );
-  expect(conversation.detail).toContain('`doozer finish-upgrade` first');
-  // A file that already exists at this path has no effect.
+  conversation.node.found({}, 2);
   conversation.node.set('/ctl/access/app', accessFile({}, 'app.one'));
   const { node } = conversation;
   expect(new NativeConversation({ rw: 'w', node }).ask(get('/x'))).toMatch(/^9 value/);

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { getQuotaLevel } from '../../../../src/core/health/index.ts';
 import { DirectoryQuotaAlarms } from '../../../../src/server/api/rpc/common/directory-quota-alarms.ts';
-import { omitWarningsFor } from '../../../../src/server/api/rpc/common/health.ts';
 
 const quota = (fields) => ({
   path: '/a',
@@ -43,10 +42,4 @@ test('names the three fullest directories', () => {
   expect(new DirectoryQuotaAlarms().check(quotas, 0)).toMatchObject([
     { detail: 'affected: /90, /91, /92 and 2 more' },
   ]);
-});
-
-test('a client of 0.6.0 receives no warnings, which would make its status fail', () => {
-  const alarms = [{ name: 'directory-quota-full' }, { name: 'memory-low' }];
-  expect(omitWarningsFor(14, { alarms }).alarms).toEqual([{ name: 'memory-low' }]);
-  expect(omitWarningsFor(15, { alarms }).alarms).toEqual(alarms);
 });

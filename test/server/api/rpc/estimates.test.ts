@@ -133,7 +133,7 @@ test.each([
   ['events', request('watch', { glob: '/**', previous: true })],
 ])('a reply with %s that is not encoded yet', async (_, one) => {
   const { clock, node, replies, session } = new NativeConversation();
-  node.found(5);
+  node.found();
   for (let i = 0; i < 100; i++) session.handle(set(1, `/some/file/${i}`, 'x'));
   const create = (count) => {
     for (let i = 0; i < count; i++) session.handle({ ...one, tag: replies.length + i });

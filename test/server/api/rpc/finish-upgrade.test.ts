@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { oldestServedVersion } from '../../../../src/core/tree/index.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { performClusterChange } from '../../../../src/server/api/rpc/common/cluster-changes.ts';
 import { eventually } from '../../../support/until.ts';
 import { fakeId, otherId } from './support/fake-node.ts';
@@ -6,7 +8,7 @@ import { get, NativeConversation, request, set } from './support/native.ts';
 
 function connectAtVersion(behaviourVersion: number, secrets = {}): NativeConversation {
   const conversation = new NativeConversation({ address: '10.0.0.7', ...secrets });
-  conversation.node.found(behaviourVersion);
+  conversation.node.found({}, behaviourVersion);
   return conversation;
 }
 
@@ -51,29 +53,12 @@ test('allows only an operator to finish an upgrade', async () => {
   expect(reader.node.state.behaviourVersion).toBe(2);
 });
 
-test.each([
-  [3, 6],
-  [4, 10],
-])(
-  'at behaviour version %i, rejects a joining node with protocol %i',
-  async (behaviourVersion, version) => {
-    const { node } = connectAtVersion(behaviourVersion);
-    const joiner = { nodeId: otherId, address: 'n:1', clusterName: 'test', lineage: null };
-    const asked = request('join', { ...joiner, membershipIndexSeen: null }) as never;
-    await expect(performClusterChange(node, asked, version)).rejects.toMatchObject({
-      code: 'ERR_MEMBERSHIP_REFUSED',
-      message: expect.stringContaining('install the release that the other nodes run'),
-    });
-  },
-);
-
-test('stops sending entries to an outdated replica, but not to a backup', () => {
-  const conversation = connectAtVersion(4);
-  const chunk = { outcome: 'entries', entries: [], clock: null } as const;
-  Object.assign(conversation.node.feed, { readAfter: () => chunk });
-  const asked = { epochId: '', after: { index: 0, term: 0 }, waitMs: 0, bytesMax: 1000 };
-  conversation.ask(request('entries', { ...asked, replica: 'r:1' }));
-  expect(conversation.detail).toContain('install the release that the members run');
-  conversation.ask(request('entries', { ...asked, replica: null }));
-  expect(conversation.replies.at(-1)?.kind).toBe('entries');
+test('rejects a joining node whose protocol predates the behaviour version', async () => {
+  const { node } = connectAtVersion(oldestServedVersion + 1);
+  const joiner = { nodeId: otherId, address: 'n:1', clusterName: 'test', lineage: null };
+  const asked = request('join', { ...joiner, membershipIndexSeen: null }) as never;
+  await expect(performClusterChange(node, asked, nativeProtocol.newest - 1)).rejects.toMatchObject({
+    code: 'ERR_MEMBERSHIP_REFUSED',
+    message: expect.stringContaining('install the release that the other nodes run'),
+  });
 });

@@ -24,6 +24,7 @@ import {
 import { systemRandom } from '../../../../src/io/system/index.ts';
 import type { DoozerRequest, DoozerResponse } from '../../../../src/protocol/legacy/index.ts';
 import type { NativeRequest } from '../../../../src/protocol/native/index.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
 import { ScopedViews } from '../../../../src/server/api/rpc/auth/scoped-views.ts';
 import {
@@ -127,10 +128,15 @@ class Fixture {
   readonly page: WebStream;
 
   constructor(rights: Patterns) {
-    this.node.found(3);
+    this.node.found();
     this.node.set('/ctl/access/app', accessFile(rights, 'app.one'));
     const record = (what: unknown) => void this.heard.push(what);
-    const hello = { version: 6, clusterName: null, secret: 'app.one', client: '' };
+    const hello = {
+      version: nativeProtocol.newest,
+      clusterName: null,
+      secret: 'app.one',
+      client: '',
+    };
     const sink = { sendReply: record, hasCapacity: () => true };
     const { session } = this.#server.openNativeSession(hello, sink, () => {});
     if (session === null) throw new Error('the secret was rejected');

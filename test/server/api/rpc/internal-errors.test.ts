@@ -1,8 +1,10 @@
 // An unexpected exception fails one request, whether it is thrown at once or in a later callback.
+
 import { describe, expect, it, vi } from 'vitest';
 import { AssertionError } from '../../../../src/base/index.ts';
 import { systemRandom } from '../../../../src/io/system/index.ts';
 import type { NativeReply } from '../../../../src/protocol/native/index.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { Scope } from '../../../../src/server/api/rpc/auth/scope.ts';
 import { ScopedViews } from '../../../../src/server/api/rpc/auth/scoped-views.ts';
 import { Server } from '../../../../src/server/api/rpc/index.ts';
@@ -114,7 +116,7 @@ describe('the apply loop of a real node', () => {
       if (reply.kind !== 'error') throw error;
       replies.push(line(reply));
     };
-    const hello = { version: 7, clusterName: null, secret: '', client: 'test' };
+    const hello = { version: nativeProtocol.newest, clusterName: null, secret: '', client: 'test' };
     const { session } = server.openNativeSession(
       hello,
       { sendReply, hasCapacity: () => true },

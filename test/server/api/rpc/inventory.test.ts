@@ -11,7 +11,7 @@ const scanSliceSteps = 20;
 
 function createNode(): FakeNode {
   const node = new FakeNode();
-  node.found(5);
+  node.found();
   node.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 1 << 20 } });
   node.set('/ctl/access/app', accessFile({ read: ['/a/**'] }, 'app.one'));
   return node;

@@ -10,7 +10,7 @@ const secrets = { rw: 'w', ro: 'r' };
 /** Connects as the account `app`, which may take keys of `orders` and write below /config. */
 function connectAsApp() {
   const { node } = new NativeConversation(secrets);
-  node.found(3);
+  node.found();
   const write = ['/ctl/keys/orders', '/config/**'];
   node.set('/ctl/access/app', accessFile({ write }, 'app.one'));
   return new NativeConversation({ ...secrets, node, secret: 'app.one' });
@@ -18,7 +18,7 @@ function connectAsApp() {
 
 test('returns a set of keys, and the same set for a retry in the same session', () => {
   const conversation = new NativeConversation();
-  conversation.node.found(3);
+  conversation.node.found();
   const take = { form: 'number', count: 5 };
   expect(conversation.ask(keys('tickets', take))).toBe('1 keys number 5 from 1000000000001');
   const session = Number(
@@ -36,7 +36,7 @@ test('returns a set of keys, and the same set for a retry in the same session', 
 
 test('rejects an invalid keys request without consuming a revision', () => {
   const conversation = new NativeConversation();
-  conversation.node.found(3);
+  conversation.node.found();
   const { revision } = conversation.node.state;
   for (const [space, count, words] of [
     ['Orders', 1, 'take "orders"'],
@@ -74,7 +74,7 @@ test('rejects a keys request from a read-only client and names the missing permi
 test('audits setting the counter of a key space, but not taking keys', () => {
   const lines: string[] = [];
   const conversation = new NativeConversation({ logger: lineLogger(lines) });
-  conversation.node.found(3);
+  conversation.node.found();
   conversation.ask(keys('invoices', { form: 'short' }));
   expect(lines).toEqual([]);
   conversation.ask(keys('invoices', { begin: 500, count: 0 }));

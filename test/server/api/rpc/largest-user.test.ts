@@ -15,7 +15,7 @@ import { quietHost } from './support/quiet-host.ts';
 
 function setUp({ disk = null, connections = [] } = {}) {
   const driver = new Driver(undefined, false);
-  driver.found({}, { valueBytesMax: 1e6 }, 8);
+  driver.found({}, { valueBytesMax: 1e6 });
   const clock = { nowMs: 0, now: () => clock.nowMs };
   const [log, tasks] = [[], new Set()];
   const logger = { info: ({ detail }) => log.push(detail) };

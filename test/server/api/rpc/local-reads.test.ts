@@ -31,7 +31,7 @@ test.for([
   const answers = [false, true].map((hasAccount) => {
     const conversation = createNative({ rw: 'secret' });
     const { clock, node } = conversation;
-    node.found(3);
+    node.found();
     expect(conversation.ask(past)).toBe('nothing');
     if (hasAccount) node.set('/ctl/access/app', accessFile({}, 'app.one'));
     node.allowLocalReads();

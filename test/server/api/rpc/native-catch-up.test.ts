@@ -1,7 +1,9 @@
 // @slow
 // Watches read history in slices, interleaved with apply, no matter how many catch up at once.
+
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { NativeConversation, request } from './support/native.ts';
 
 const { catchUpEvents, catchUpRevisions, scanSlices: catchUpSlices } = limits;
@@ -99,7 +101,7 @@ test('schedules sessions fairly, so that a client with many watches does not sta
   for (let i = 0; i < catchUpEvents * 4; i++) conversation.node.set('/a', 'x');
   const other: number[] = [];
   const opened = conversation.server.openNativeSession(
-    { version: 6, clusterName: 'test', secret: '', client: 'other' },
+    { version: nativeProtocol.newest, clusterName: 'test', secret: '', client: 'other' },
     {
       sendReply: (reply) => {
         if (reply.kind === 'events') other.push(...reply.events.map((event) => event.revision));

@@ -12,7 +12,7 @@ function connect(
   options: ConstructorParameters<typeof NativeConversation>[0] = {},
 ): NativeConversation {
   const conversation = new NativeConversation(options);
-  conversation.node.found(2, bounds);
+  conversation.node.found(bounds);
   return conversation;
 }
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { ClusterError, logIndex, sessionId } from '../../../../src/base/index.ts';
+import { ClusterError, logIndex } from '../../../../src/base/index.ts';
 import type { NativeRequest } from '../../../../src/protocol/native/index.ts';
+import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { noQuorum, otherId } from './support/fake-node.ts';
 import { del, NativeConversation, nop, request, set } from './support/native.ts';
 
@@ -134,15 +135,6 @@ test('reports the oldest revision when a read is compacted', () => {
   );
 });
 
-test('rejects a write in a session at behaviour version 1 instead of running it without one', () => {
-  const conversation = fixture();
-  conversation.node.found(1);
-  const revision = conversation.node.state.revision;
-  const request = { ...set(1, '/a', 'x'), session: sessionId(7) };
-  expect(conversation.ask(request)).toBe(`1 ERR_UNKNOWN_VERB rev=${revision + 1}`);
-  expect(conversation.detail).toContain('behaviour version 1');
-});
-
 test('checks permissions for reads, writes and membership changes', () => {
   const conversation = new NativeConversation({ rw: 'w', ro: 'r', secret: 'r' });
   expect(conversation.ask(request('get', { path: '/a' }))).toBe('1 value @0 rev=0 ""');
@@ -156,21 +148,21 @@ test('checks permissions for reads, writes and membership changes', () => {
 
 test('checks the version, cluster name and secret of a hello and reports the reason for a rejection', () => {
   const { server } = new NativeConversation({ rw: 'w', ro: '' });
-  const hello = { version: 6, clusterName: 'test', secret: 'w', client: 'x' };
+  const hello = { version: nativeProtocol.newest, clusterName: 'test', secret: 'w', client: 'x' };
   const sink = { sendReply: () => {}, hasCapacity: () => true };
   const sendHello = (changed: object) =>
     server.openNativeSession({ ...hello, ...changed }, sink, () => {}).hello;
   expect(sendHello({})).toMatchObject({
     kind: 'welcome',
-    version: 6,
+    version: 17,
     leaderAddress: '127.0.0.1:8046',
   });
-  expect(sendHello({ clusterName: null, version: 15 })).toMatchObject({
+  expect(sendHello({ clusterName: null })).toMatchObject({
     kind: 'welcome',
-    version: 15,
+    version: 17,
   });
   // The lower of the two versions is used.
-  expect(sendHello({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });
+  expect(sendHello({ version: 18 })).toMatchObject({ kind: 'welcome', version: 17 });
   expect(sendHello({ clusterName: 'other' })).toMatchObject({
     kind: 'refused',
     code: 'ERR_WRONG_CLUSTER',
@@ -178,7 +170,11 @@ test('checks the version, cluster name and secret of a hello and reports the rea
   });
   expect(sendHello({ secret: 'x' })).toMatchObject({ kind: 'refused', code: 'ERR_ACCESS_DENIED' });
   expect(sendHello({ secret: '' })).toMatchObject({ kind: 'welcome' });
-  expect(sendHello({ version: 3 })).toMatchObject({ kind: 'refused', code: 'ERR_BAD_FRAME' });
+  expect(sendHello({ version: 16 })).toMatchObject({
+    kind: 'refused',
+    code: 'ERR_BAD_FRAME',
+    detail: expect.stringMatching(/too old.*upgrade it to 0\.9\.0 first/),
+  });
 });
 
 type Join = Extract<NativeRequest, { kind: 'join' }>;

@@ -8,7 +8,7 @@ const set = (path: string, body = utf8('x')) => ({ kind: 'set', path, body, guar
 
 function relayed(command: object) {
   const talk = new NativeConversation();
-  talk.node.found(2);
+  talk.node.found();
   const before = talk.node.view().revision;
   const answer = talk.ask(request('relay', { command: encodeEnvelope(envelopeOf(command)) }));
   return { answer, revisions: talk.node.view().revision - before };

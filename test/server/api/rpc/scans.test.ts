@@ -23,7 +23,7 @@ function serve(more = {}) {
     secret: 'w',
     limits: { ...tiny, ...more },
   });
-  conversation.node.found(3);
+  conversation.node.found();
   conversation.node.set('/ctl/access/app', accessFile({ read: ['/**/public/**'] }, 'app.one'));
   fill(conversation.node);
   const connect = (secret = 'w', version = nativeProtocol.newest) => {
@@ -162,13 +162,6 @@ describe('a page that takes too long', () => {
       page = ask('walk', { glob: '/**/1?00/x', rev: page.at, after: paths.at(-1) ?? null });
     }
     expect(paths).toEqual(['/app/1000/x', '/app/1100/x', '/app/1200/x', '/app/1300/x']);
-  });
-
-  test('is short but never empty for a client of an earlier release, which would treat an empty page as the end', () => {
-    const { ask } = serve({ pageMs: 0 }).connect('w', 10);
-    const pages = [0, 1, 2, 3, 4].map((offset) => ask('walk', { glob: '/**/1?00/x', offset }));
-    expect(pages.map(({ files }) => files.length)).toEqual([1, 1, 1, 1, 0]);
-    expect(pages.map(({ more }) => more)).toEqual([true, true, true, true, false]);
   });
 });
 

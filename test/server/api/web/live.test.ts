@@ -69,7 +69,7 @@ test('resumes updates soon after the process stalled during one', async () => {
 
 test('a reconnecting page resumes and is sent nothing older than it has seen', async () => {
   const served = new LiveViewFixture();
-  served.node.found(2);
+  served.node.found();
   for (let i = 0; i < 5; i++) served.node.set('/a', `${i}`);
   const first = served.page();
   const { cluster, revision } = first.last('welcome');
@@ -93,7 +93,7 @@ test('a reconnecting page resumes and is sent nothing older than it has seen', a
 
 test('sends a file with its body, revisions and lease, and again when it changes', async () => {
   const served = new LiveViewFixture();
-  served.node.found(3);
+  served.node.found();
   const author = { name: 'deploy', address: '10.0.0.7' };
   const granted = served.node.apply(
     { kind: 'grant', lengthMs: 5000, window: 0 },

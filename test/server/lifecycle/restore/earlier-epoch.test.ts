@@ -51,8 +51,19 @@ test('etcd revisions do not repeat after a restore to a state from before the up
       ...{ etcdRevision, etcdHistoryBytesMax: 2 ** 28 },
       lineage: { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' },
     });
-  expect(restore(0)).toMatchObject({ behaviourVersion: 3, etcd: null });
+  expect(restore(0)).toMatchObject({ behaviourVersion: 8, etcd: null });
   const after = restore(50);
   checkTree(after);
-  expect([after.behaviourVersion, after.etcd?.revision]).toEqual([4, 1_000_000_050]);
+  expect([after.behaviourVersion, after.etcd?.revision]).toEqual([8, 1_000_000_050]);
+});
+
+test('a restore leaves the version of data that has its own files in a reserved directory', () => {
+  const driver = new Driver();
+  driver.found({ '/ctl/access/mine': 'x' }, {}, 2);
+  driver.members({ voters: ['A'] });
+  const after = nextEpoch(driver.state, {
+    ...{ term: 3, membership: soleMembership(idOf('B'), 'b:1'), keySpaces: [] },
+    lineage: { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' },
+  });
+  expect(after.behaviourVersion).toBe(2);
 });

@@ -225,7 +225,7 @@ describe('links', () => {
     const a = await startPeer(nodeA, { peerIdleMs: 5 });
     // This peer sends its hello and then never responds, not even to pings.
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`, { autoPong: false });
-    socket.on('open', () => socket.send(encodePeerHello(helloOfC)));
+    socket.on('open', () => greetAsC(socket));
     await until(() => a.closed.includes(nodeC));
     expect(a.log.join('\n')).toContain('no response to 3 heartbeats');
     socket.terminate();
@@ -287,7 +287,7 @@ describe('links', () => {
     const open = async () => {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
       await once(socket, 'open');
-      socket.send(encodePeerHello(helloOfC));
+      greetAsC(socket);
       await once(socket, 'message');
       return socket;
     };
@@ -307,9 +307,15 @@ describe('links', () => {
   });
 });
 
+/** Sends the hello and the start report, which complete the handshake. */
+function greetAsC(socket: WebSocket): void {
+  socket.send(encodePeerHello(helloOfC));
+  socket.send(new Uint8Array(0));
+}
+
 const helloOfC = {
-  version: 2,
-  oldestVersion: 1,
+  version: 10,
+  oldestVersion: 10,
   lineage: null,
   clusterName: 'test',
   nodeId: nodeC,
@@ -413,7 +419,7 @@ describe('hellos', () => {
       socket.on('error', () => {});
       socket.on('open', () => {
         const nonce = new Uint8Array(32);
-        socket.send(encodePeerHello({ ...helloOfC, version: 2, nonce }));
+        socket.send(encodePeerHello({ ...helloOfC, nonce }));
       });
       socket.on('message', () => {
         heard.push(1);
@@ -488,6 +494,7 @@ describe('hellos', () => {
       await once(socket, 'open');
       socket.send(first);
       if (first instanceof Uint8Array && first.length > 3) {
+        socket.send(new Uint8Array(0));
         await once(socket, 'message');
         socket.send(new Uint8Array([9, 9, 9]));
       }
@@ -522,7 +529,7 @@ describe('stop()', () => {
     const a = await startPeer(nodeA);
     const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);
     await once(socket, 'open');
-    socket.send(encodePeerHello(helloOfC));
+    greetAsC(socket);
     await once(socket, 'message');
     socket.pause();
     await a.links.stop();

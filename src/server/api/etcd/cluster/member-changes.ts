@@ -24,7 +24,7 @@ import {
   type RosterEntry,
   readRoster,
 } from '../../../../core/roster/index.ts';
-import { type Command, rosterVersion, type TreeState } from '../../../../core/tree/index.ts';
+import { type Command, type TreeState } from '../../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -170,10 +170,6 @@ async function changeRoster(
 ): Promise<TreeState> {
   for (;;) {
     const state = await call.readState();
-    if (state.behaviourVersion < rosterVersion)
-      failPrecondition(
-        'this cluster cannot change members through the etcd API until "doozer finish-upgrade" is run',
-      );
     if (await call.tryCommit(await plan(state, readRoster(state)))) return state;
   }
 }

@@ -48,11 +48,7 @@ export type ClientAccountsDeps = {
   readonly wallMs?: (() => number) | undefined;
 };
 
-/**
- * The client accounts (named clients with their own secrets) stored in this node's tree. Accounts
- * are ignored before behaviour version `authorsVersion`, because older members do not support them
- * and leases have no owner.
- */
+/** The client accounts (named clients with their own secrets) stored in this node's tree. */
 export class ClientAccounts {
   readonly #deps: ClientAccountsDeps;
   /** Caches the permissions of each secret that was presented and may still be valid. */
@@ -68,6 +64,7 @@ export class ClientAccounts {
   /** True if at least one account exists. Anonymous clients then have no permissions. */
   get hasAccounts(): boolean {
     const { behaviourVersion, directories } = this.#deps.node.view();
+    // Data that predates accounts may have ordinary files there, which must stay readable.
     return directories.has(accessDirectory) && behaviourVersion >= authorsVersion;
   }
 
@@ -147,17 +144,6 @@ export class ClientAccounts {
     this.#permissionsCache.set(key, permissions);
     return permissions;
   }
-}
-
-/** Returns the unmet prerequisite for managing client accounts, or `null` if there is none. */
-export function getMissingAccountPrerequisite(
-  node: NodeHandle,
-  mayManageAccounts: boolean,
-): string | null {
-  // Creating the first account revokes anonymous access, after which only an operator with the
-  // read-write secret could remove the account again.
-  if (!mayManageAccounts) return 'DOOZERD_SECRET, set on all nodes';
-  return node.view().behaviourVersion < authorsVersion ? '`doozer finish-upgrade` first' : null;
 }
 
 /**

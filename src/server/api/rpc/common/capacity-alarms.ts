@@ -10,11 +10,7 @@ import {
 import { type Alarm, fullThresholdPercent } from '../../../../core/health/index.ts';
 import { keysDirectory, slotsDirectory } from '../../../../core/paths/index.ts';
 import { routesDirectory, servicesDirectory } from '../../../../core/services/index.ts';
-import {
-  countTowardsLimit,
-  leaseReserveVersion,
-  type TreeState,
-} from '../../../../core/tree/index.ts';
+import { countTowardsLimit, type TreeState } from '../../../../core/tree/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import { mentionLeftovers } from './disk-usage.ts';
 
@@ -83,11 +79,6 @@ function listLeaseCapacities(state: TreeState): Capacity[] {
   const common = { scope: 'the cluster', max: state.limits.leasesMax, advice: findLeak } as const;
   const used = countTowardsLimit(state, 'leases');
   const leases = { ...common, lowAlarm: 'leases-low', fullAlarm: 'leases-full', used } as const;
-  if (state.behaviourVersion < leaseReserveVersion) {
-    const advice = `${findLeak}; sessions get their own limit once the upgrade is finished`;
-    const effectAtLimit = 'new clients can neither write nor lock';
-    return [{ ...leases, itemsLabel: 'leases and sessions', effectAtLimit, advice }];
-  }
   return [
     {
       ...leases,

@@ -11,7 +11,6 @@ import {
 import { type Glob, keysDirectory, parsePath } from '../../../../core/paths/index.ts';
 import {
   type Author,
-  changeTagsVersion,
   type Event,
   operatorName,
   type Reply,
@@ -190,10 +189,9 @@ export class ClientConnection {
     return this.#connectionNumber;
   }
 
-  /** Returns the id for a change of several writes, or `null` if the cluster records none. */
-  createChangeId(): string | null {
-    const { behaviourVersion, revision } = this.#deps.node.view();
-    if (behaviourVersion < changeTagsVersion) return null;
+  /** Returns the id for a change of several writes. */
+  createChangeId(): string {
+    const { revision } = this.#deps.node.view();
     return formatChangeId(revision, this.#deps.random.seed() % changeNonceLimit);
   }
 

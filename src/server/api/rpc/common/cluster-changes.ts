@@ -132,19 +132,11 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
       `Cannot finish the upgrade: ${reasons.join(', ')}; upgrade or remove it, then retry`,
     );
   }
-  // One entry per version, so that the backup can stop each earlier release at the first entry that
-  // it does not understand. They are proposed together, before an older node can join.
-  const raises: Promise<void>[] = [];
-  for (let version = node.view().behaviourVersion + 1; version <= newestVersion; version++)
-    raises.push(raiseVersion(node, version));
-  await Promise.all(raises);
+  const command = { kind: 'raiseVersion', behaviourVersion: newestVersion } as const;
+  await new Promise((onApplied, onFailed) =>
+    node.propose({ command, waiter: { onApplied, onFailed } }),
+  );
 }
-
-const raiseVersion = (node: NodeHandle, behaviourVersion: number): Promise<void> =>
-  new Promise((resolve, reject) => {
-    const command = { kind: 'raiseVersion', behaviourVersion } as const;
-    node.propose({ command, waiter: { onApplied: () => resolve(), onFailed: reject } });
-  });
 
 /**
  * Validates a member address before it is written to a log entry. Its length must fit the entry's

@@ -3,7 +3,6 @@ import {
   type Alarm,
   type ClusterEvaluation,
   evaluateCluster,
-  isWarning,
 } from '../../../../core/health/index.ts';
 import { slotPath, slotsDirectory } from '../../../../core/paths/index.ts';
 import {
@@ -68,6 +67,10 @@ export function getNodeHealth(
     },
     replicas: [...replicas.values()].slice(0, limits.replicasShownMax),
     oldSecrets: null,
+    optionalSecurity: null,
+    configRejections: null,
+    anonymousAccess: null,
+    recordedReplicas: null,
     memory: status.memory,
     disk: status.disk,
     etcdHistoryCutoffMs: status.etcdHistoryCutoffMs,
@@ -104,15 +107,6 @@ function listAlarms(
   );
   return [...raised, ...obstacles];
 }
-
-/** The first version of the protocol whose `doozer status` does not fail because of a warning. */
-const warningsVersion = 15;
-
-/** Removes the warnings from the response to a client that would take them for a problem of the cluster. */
-export const omitWarningsFor = (protocolVersion: number, health: NodeHealth): NodeHealth =>
-  protocolVersion >= warningsVersion
-    ? health
-    : { ...health, alarms: health.alarms.filter((alarm) => !isWarning(alarm)) };
 
 /** Evaluates the cluster's health. Returns `null` if this node is not the leader. */
 export function evaluateClusterHealth(

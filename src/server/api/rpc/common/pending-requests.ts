@@ -18,7 +18,6 @@ import {
   mayChangeControlFiles,
   withAudit,
 } from '../auth/audit.ts';
-import { getMissingAccountPrerequisite } from '../auth/client-accounts.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import { estimates } from '../memory/estimates.ts';
 import type { AbandonableWait, ClientConnection, Responder } from './client-connection.ts';
@@ -121,10 +120,10 @@ function submitNow(
       : pending;
     return client.node.propose({ command, waiter, inSession, author, changeTag });
   }
-  const missing = mayChangeAccounts(command)
-    ? getMissingAccountPrerequisite(operatorNode, client.mayManageAccounts)
-    : null;
-  if (missing !== null) return pending.onFailed(permissionDenied(missing));
+  // Creating the first account revokes anonymous access, after which only an operator with the
+  // read-write secret could remove the account again.
+  if (mayChangeAccounts(command) && !client.mayManageAccounts)
+    return pending.onFailed(permissionDenied('DOOZERD_SECRET, set on all nodes'));
   const waiter = withAudit(client.logger, author, command, pending, client.auditedGlobs);
   operatorNode.propose({ command, waiter, inSession, author, changeTag });
 }

@@ -179,7 +179,6 @@ const skip = (node: string, reason: string): ConfigSurvey => ({
 });
 
 function describeFailure({ code, message }: ClusterError): string {
-  if (code === 'ERR_UNKNOWN_VERB') return 'its release is too old';
   return code === 'ERR_UNREACHABLE' || code === 'ERR_TIMEOUT'
     ? 'it does not respond'
     : message.slice(0, 200);

@@ -21,8 +21,6 @@ export function* scanHistoryPage(
     after: request.after,
     allowsGaps,
     allowsBusyGaps,
-    // The undo of 0.6.0 would plan one half of a move, and then fail to find the other.
-    avoidsAllBusyGaps: allowsBusyGaps !== true,
   });
   if (page === 'compacted')
     return new ClusterError(

@@ -37,7 +37,6 @@ import {
 } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { NativeFile, NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
-import { resumablePagesVersion } from '../../../../protocol/native/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
 import type { Responder, ServerLimits } from '../common/client-connection.ts';
@@ -61,8 +60,6 @@ export type NativeReadContext = ReadContext & {
   readonly author: Author;
   readonly serverLimits: ServerLimits;
   readonly entriesMax: number;
-  /** Older clients treat an empty page as the end of the listing. */
-  readonly acceptsEmptyPages: boolean;
 };
 
 /** Encoding this many bytes of a response costs about one scan step. */
@@ -255,7 +252,7 @@ function* readPage<T>(
   source: ListingSource<T>,
   { offset, limit }: OfKind<'list' | 'walk'>,
   after: Path | null,
-  { acceptsEmptyPages, cursors, entriesMax, isPastDeadline }: NativeReadContext,
+  { cursors, entriesMax, isPastDeadline }: NativeReadContext,
   sizeOf: (item: T) => number,
 ): Scan<{ readonly items: T[]; readonly more: boolean }> {
   const itemsMax = Math.min(limit, entriesMax);
@@ -268,7 +265,7 @@ function* readPage<T>(
     bytes += sizeOf(item);
     return true;
   };
-  const isComplete = (): boolean => isPastDeadline() && (acceptsEmptyPages || items.length > 0);
+  const isComplete = (): boolean => isPastDeadline();
   const more = yield* scanPage(source, { offset, after, tryAdd, isComplete }, cursors);
   if (bytes >= bytesPerStep) yield bytes / bytesPerStep;
   return { items, more };
@@ -329,8 +326,6 @@ function checkPage({ offset, limit }: { offset: number; limit: number }): Cluste
 }
 
 type Deps = {
-  /** The latest protocol version that the client supports. */
-  readonly protocolVersion: number;
   readonly cursors: CursorCache;
   readonly clock: Clock;
 };
@@ -346,14 +341,13 @@ export class NativeReadQueue {
 
   constructor(
     session: Responder<NativeRequest>,
-    { clock, cursors, protocolVersion }: Deps,
+    { clock, cursors }: Deps,
     answer: (reply: NativeReply) => void,
   ) {
     this.#session = session;
     this.#clock = clock;
     this.#respond = answer;
     const { client } = session;
-    const acceptsEmptyPages = protocolVersion >= resumablePagesVersion;
     this.#queue = new ReadQueue<NativeRequest, NativeReply | ClusterError>({
       responder: session,
       cursors,
@@ -370,7 +364,6 @@ export class NativeReadQueue {
             getLatestView: this.#getLatestView,
             scanPastChanges: (query) => client.node.scanPastChanges(query),
             author: client.author,
-            acceptsEmptyPages,
             serverLimits: client.limits,
             entriesMax: client.limits.pageEntriesMax,
             ...context,

@@ -94,9 +94,6 @@ type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { reado
 type HoldOptions = { readonly path?: Path | null; readonly isBrief?: boolean };
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 
-/** The first version of the protocol whose clients know `ERR_QUOTA_EXCEEDED`. */
-const quotaVersion = 11;
-
 /** Returns the path at or below which a read finds its result, or `null` if it is invalid. */
 function getReadRoot(request: ReadRequest): Path | null {
   if (request.kind !== 'walk') return parsePath(request.path);
@@ -526,7 +523,7 @@ export class NativeSession implements Responder<NativeRequest> {
     if (response.kind === 'decided') this.#respondWhenMemoryAllows(response);
     else if (response.kind === 'revision' && this.#isFileGone(request, response.revision))
       this.#respond({ kind: 'revision', tag: request.tag, revision: reply.revision, isGone: true });
-    else this.#respond(this.#withKnownCode(response));
+    else this.#respond(response);
   }
 
   #recordLease(lease: LeaseId): void {
@@ -567,19 +564,7 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#unregisterWait(request);
     // After the notice, the library repeats its writes in order. After an error, each has a random delay.
     if (error instanceof UnacceptedWriteError && this.#deps.sink.announcesShutdown) return;
-    this.#respond(this.#withKnownCode(errorReply(this.client.node, request.tag, error)));
-  }
-
-  /**
-   * Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
-   * registrations.
-   */
-  #withKnownCode(reply: NativeReply): NativeReply {
-    const isUnknown =
-      reply.kind === 'error' &&
-      reply.code === 'ERR_QUOTA_EXCEEDED' &&
-      this.#clientProtocolVersionMax < quotaVersion;
-    return isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply;
+    this.#respond(errorReply(this.client.node, request.tag, error));
   }
 
   onException(request: NativeRequest, error: unknown, effect: Effect): void {

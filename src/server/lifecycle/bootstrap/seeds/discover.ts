@@ -83,7 +83,7 @@ function createListRound(
   };
 }
 
-/** Gives snapshots with another digest another description. Release 0.4.0 reports no digest. */
+/** Gives snapshots with another digest another description. */
 function markOtherSnapshots(
   responses: ReadonlyMap<string, DiscoveryResponse>,
   digest: string | undefined,

@@ -1,7 +1,6 @@
 // Writes that wait for their account's rate while a deadline or a lease runs out, on a fake clock.
 import { expect, it, onTestFinished } from 'vitest';
 import { put } from '../../../../../src/client/index.ts';
-import { newestVersion } from '../../../../../src/core/tree/index.ts';
 import { ClientListener } from '../../../../../src/server/api/listeners/index.ts';
 import { Cluster } from '../../../../support/cluster.ts';
 import { until } from '../../../../support/until.ts';
@@ -32,7 +31,6 @@ it('names the limit to an etcd client before its deadline', () => {
 
 it('writes an expiring file that waits for longer than it lasts', async () => {
   const cluster = await Cluster.found();
-  cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await cluster.write('A', '/ctl/access/app', accountFile(10));
   const served = new ServedNode(cluster, 'A', secrets);
   const listener = new ClientListener({

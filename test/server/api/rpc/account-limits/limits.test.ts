@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng, limits, noBytes } from '../../../../../src/base/index.ts';
 import { Client } from '../../../../../src/client/index.ts';
-import { newestVersion } from '../../../../../src/core/tree/index.ts';
+import { nativeProtocol } from '../../../../../src/protocol/native/index.ts';
 import { accessFile } from '../support/accounts.ts';
 import { LegacyConversation } from '../support/doozer.ts';
 import {
@@ -21,14 +21,14 @@ const accountFile = (limits: object, name = 'app') =>
 
 function start(accountLimits: object) {
   const { node, clock, server } = new NativeConversation({ rw: 'w' });
-  node.found(newestVersion);
+  node.found();
   const setLimits = (next: object) => node.set('/ctl/access/app', accountFile(next));
   setLimits(accountLimits);
   node.set('/ctl/access/app-2', accountFile({}, 'app-2'));
   const connect = (secret = 'app.one', address = '10.0.0.1') => {
     const replies = [];
     const { session, hello, delayMs } = server.openNativeSession(
-      { version: 15, clusterName: null, secret, client: '' },
+      { version: nativeProtocol.newest, clusterName: null, secret, client: '' },
       { sendReply: (reply) => replies.push(reply), hasCapacity: () => true },
       () => {},
       address,
@@ -64,7 +64,7 @@ describe('connections', () => {
 
   it('refuses the secret of a legacy client, and then closes its connection', () => {
     const legacy = new LegacyConversation({ rw: 'w' });
-    legacy.node.found(newestVersion);
+    legacy.node.found();
     legacy.node.set('/ctl/access/app', accountFile({ connections: 1 }));
     const other = legacy.server.createClient(
       legacy.server.authenticate('app.two', '').permissions,

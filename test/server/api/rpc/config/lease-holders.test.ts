@@ -43,11 +43,6 @@ test('does not present a process that may have passed its lease on as the holder
   expect(list().size).toBe(0);
 });
 
-test('ignores the configurations that a node of 0.8.0 lists instead', () => {
-  const programs = [{ id: 'a1-b2', name: 'shop', path: '/1', verdict: 'silent' }];
-  expect(describeHolders({ programs }).size).toBe(0);
-});
-
 test('returns the known holders within a second although a node is unresponsive', async () => {
   const { grant, holders } = createHolders();
   grant(1);

@@ -21,13 +21,13 @@ import type { MembershipChange, Position } from '../../../../../src/core/raft/in
 import {
   type Author,
   apply,
-  authorsVersion,
   type Command,
   defaultTreeLimits,
   type Event,
   emptyTree,
   type InSession,
   leaseKey,
+  newestVersion,
   type Reply,
   type TreeLimits,
   type TreeState,
@@ -47,7 +47,6 @@ import type {
   ViewWaiter,
   Write,
 } from '../../../../../src/server/node/index.ts';
-import { checkVersion } from '../../../../../src/server/node/refusals.ts';
 import { Values } from '../../../../../src/server/values/index.ts';
 
 const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
@@ -72,7 +71,7 @@ export class FakeNode implements NodeHandle {
   localReadError: ClusterError | null = null;
   readonly localReadWaiters = new Set<() => void>();
   values: NodeHandle['values'] = new Values();
-  state: TreeState = emptyTree();
+  state: TreeState = { ...emptyTree(), behaviourVersion: newestVersion };
   /** The state and event of each revision, indexed by revision. */
   readonly states: TreeState[] = [this.state];
   readonly events: (Event | null)[] = [null];
@@ -122,7 +121,7 @@ export class FakeNode implements NodeHandle {
 
   propose({ command, waiter, inSession = withoutSession, author }: Write): void {
     this.proposed.push(command);
-    const error = this.failsWith ?? checkVersion(command, this.state.behaviourVersion);
+    const error = this.failsWith;
     if (error !== null) waiter.onFailed(error);
     else if (this.holdsWrites) this.heldWrites.push([command, waiter, inSession, author]);
     else waiter.onApplied(this.apply(command, inSession, author));
@@ -364,12 +363,7 @@ export class FakeNode implements NodeHandle {
   }
 
   /** Applies a command as if another client had sent it. */
-  apply(
-    command: Command,
-    inSession: InSession = withoutSession,
-    author: Author | null = null,
-  ): Reply {
-    const by = this.state.behaviourVersion < authorsVersion ? null : author;
+  apply(command: Command, inSession: InSession = withoutSession, by: Author | null = null): Reply {
     const applied = apply(this.state, {
       index: nextIndex(this.state.appliedIndex),
       term: 1 as Term,
@@ -396,8 +390,8 @@ export class FakeNode implements NodeHandle {
     return applied.reply as Reply;
   }
 
-  /** Applies the bootstrap command with this behaviour version and these limits. */
-  found(behaviourVersion: number, bounds: Partial<TreeLimits> = {}): void {
+  /** Applies the bootstrap command with these limits. */
+  found(bounds: Partial<TreeLimits> = {}, behaviourVersion = newestVersion): void {
     this.apply({
       kind: 'found',
       lineage: { clusterId: clusterId('CCCCDDDDEEEEFFFF'), epoch: 1, epochId: '' },

@@ -7,6 +7,7 @@ import type {
   NativeRequest,
   NativeResult,
 } from '../../../../../src/protocol/native/index.ts';
+import { nativeProtocol } from '../../../../../src/protocol/native/index.ts';
 import {
   type NativeSession,
   Server,
@@ -125,6 +126,7 @@ const defaultFields: Readonly<Record<string, object>> = {
   nop: noSession,
   create: { lease: noLease, ...noSession },
   count: { rev: -1, ...noSession },
+  expiringCount: { rev: -1, ...noSession },
   transact: { compares: [], ifTrue: [], ifFalse: [], ...noSession },
   grant: { window: 0, ...noSession },
   enqueue: noSession,
@@ -198,7 +200,12 @@ export class NativeConversation {
       limits: options.limits ?? {},
     });
     const opened = this.server.openNativeSession(
-      { version: 6, clusterName: 'test', secret: options.secret ?? '', client: 'test' },
+      {
+        version: nativeProtocol.newest,
+        clusterName: 'test',
+        secret: options.secret ?? '',
+        client: 'test',
+      },
       { sendReply: (reply) => this.replies.push(reply), hasCapacity: () => this.hasCapacity },
       () => {},
       options.address,

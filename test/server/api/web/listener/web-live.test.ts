@@ -119,7 +119,7 @@ test('with a secret set, a stream requires the secret or a single-use ticket', a
 test('shows each page only what its secret may read, and closes it when the permissions change', async () => {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
-  node.found(3);
+  node.found();
   node.set('/open/a', '1');
   node.set('/private/b', '1');
   node.set('/ctl/access/app', accessFile({ read: ['/open/*'] }, 'app.one'));
@@ -158,7 +158,7 @@ test('shows each page only what its secret may read, and closes it when the perm
 test('shows only the services that the secret may read', async () => {
   const { served, at } = await openWeb({ secrets: { rw: 'w', ro: '' } });
   const { node } = served;
-  node.found(3);
+  node.found();
   for (const name of ['api', 'web', 'zoo']) {
     node.set(`/service/${name}/a`, '{"address":"10.0.0.1:80","static":true}');
   }
