@@ -1,6 +1,6 @@
 // Implements the `ttl` of `Namespace.count`: a new counter gets a lease of its own, which is not kept alive.
 import { ClusterError, fileLeaseWindow } from '../../base/index.ts';
-import { type OperationOf } from '../data/transaction.ts';
+import type { OperationOf } from '../data/transaction.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, Counted } from '../types.ts';
 import type { ClientLeases } from './leases.ts';

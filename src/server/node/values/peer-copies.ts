@@ -1,6 +1,6 @@
 import { ClusterError, limits, type NodeId, noBytes } from '../../../base/index.ts';
 import { type File, isLoaded, type StoredFile } from '../../../core/tree/index.ts';
-import { type NodeMessage } from '../../../protocol/index.ts';
+import type { NodeMessage } from '../../../protocol/index.ts';
 import type { AsideState, ValueFile, Values } from '../../values/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';

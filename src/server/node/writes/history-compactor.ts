@@ -1,5 +1,5 @@
 import { limits } from '../../../base/index.ts';
-import { type EtcdAction, type EtcdState, type TreeState } from '../../../core/tree/index.ts';
+import type { EtcdAction, EtcdState, TreeState } from '../../../core/tree/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { historyFullness } from './cluster-quotas.ts';
 import type { Quota } from './quota.ts';

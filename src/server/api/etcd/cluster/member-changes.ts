@@ -24,7 +24,7 @@ import {
   type RosterEntry,
   readRoster,
 } from '../../../../core/roster/index.ts';
-import { type Command, type TreeState } from '../../../../core/tree/index.ts';
+import type { Command, TreeState } from '../../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,

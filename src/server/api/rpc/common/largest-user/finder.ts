@@ -1,6 +1,6 @@
 import { escapeControls, type InternalErrors, limits } from '../../../../../base/index.ts';
 import type { Alarms } from '../../../../../core/health/index.ts';
-import { type LeasePool, type Scan } from '../../../../../core/tree/index.ts';
+import type { LeasePool, Scan } from '../../../../../core/tree/index.ts';
 import type { Clock } from '../../../../../io/interfaces/index.ts';
 import { type Cancel, type Lane, type NodeHandle, runScan } from '../../../../node/index.ts';
 import { classifyLease } from '../../native/inventory.ts';
