@@ -28,7 +28,7 @@ const tierByStore = {
 const recordsWriters = ({ version }) => version !== '0.1.0';
 
 sample(
-  'three nodes have every file at its revision, and finish the upgrade',
+  'three nodes have every file at its revision, and continue at the latest behaviour version',
   { needs: ['29146', '29147', '29148'] },
   async (sandbox) => {
     const ports = [29146, 29147, 29148];
@@ -56,10 +56,6 @@ sample(
 
     const [client, other] = clients;
     const by = { name: '', address: '127.0.0.1', time: expect.any(Number) };
-    await client.set('/before', 'x');
-    expect(await client.get('/before')).toMatchObject({ by: recordsWriters(sandbox) ? by : null });
-    await eventually(() => client.admin.finishUpgrade());
-    await other.admin.finishUpgrade();
     await client.set('/after', 'x');
     expect(await other.get('/after')).toMatchObject({ by });
     expect(await client.admin.health()).toMatchObject({ upgradeWaits: false });
