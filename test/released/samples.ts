@@ -9,7 +9,7 @@ import { expect, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import { eventually } from '../support/until.ts';
-import { isStable, sha256, survivesRestore } from './sample-support.ts';
+import { isStable, parseLines, sha256, survivesRestore } from './sample-support.ts';
 
 export const checks = [];
 const sample = (title, options, run) => checks.push({ title, ...options, run });
@@ -143,8 +143,10 @@ sample(
     }
     const keys = await doozer(sandbox, '-json keys');
     expect(keys.out, keys.err).toBe(sandbox.read('expected-full-keys.txt'));
-    expect((await doozer(sandbox, '-json route')).out).toBe(
-      sandbox.read('expected-full-routes.txt'),
+    // `usable` counts a route's instances, and is not stored.
+    const readRoutes = (text) => parseLines(text).map(({ usable: _, ...route }) => route);
+    expect(readRoutes((await doozer(sandbox, '-json route')).out)).toEqual(
+      readRoutes(sandbox.read('expected-full-routes.txt')),
     );
     await expectHigherKeys(sandbox, client, 'full');
     for (const [name, own] of sandbox.lines('secrets.txt').map((line) => line.split(' '))) {
