@@ -98,8 +98,9 @@ install_conda() {
 install_test_programs() {
   install_debian chromium-headless-shell prometheus nghttp2-client haproxy etcd-server etcd-client \
     python3-etcd3 python3-etcd3gw iproute2 curl openssl procps gpg gpg-agent gpgv xz-utils \
-    zsh fish man-db mandoc pebble lego e2fsprogs && install_conda minio minio-server || return 1
-  PATH=$PATH:$scratch/minio/bin
+    zsh fish man-db mandoc pebble lego e2fsprogs nginx-light python3 &&
+    install_conda minio minio-server || return 1
+  PATH=$PATH:/usr/sbin:$scratch/minio/bin
 }
 
 # The major versions of Node that the artefacts contain, and that package.json needs at least.

@@ -155,7 +155,10 @@ export class Site {
     const roles: Record<string, readonly [command: string, account?: Account]> = {
       server: [node],
       replica: [`${node} --replica`],
-      gateway: ['doozer gateway --listen :80 --dns 0.0.0.0:8053 --table disk/table', 'gateway'],
+      gateway: [
+        'doozer gateway --listen :80 --dns 0.0.0.0:8053 --table disk/table --implicit private',
+        'gateway',
+      ],
       web: [runService('web'), 'web'],
       payroll: [runService('payroll'), 'payroll'],
       shop: [

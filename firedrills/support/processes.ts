@@ -34,6 +34,8 @@ export class Doozerd extends Subprocess {
     const command = [...via, process.execPath, join(release, 'bin', 'doozerd.js'), ...args];
     super(command, {
       cwd: directory,
+      // Such a node is in the drill's own network. The latest release rejects the flag, but not this.
+      ...(via.length > 0 && { env: { ...process.env, DOOZERD_INSECURE: 'true' } }),
       logFile: join(directory, `${address.replace(':', '-')}.log`),
     });
     this.address = address;

@@ -44,7 +44,7 @@ export class Deployment {
       cp ${deploy}/doozerd.service /etc/systemd/system/
       sed -i -e 's/^DOOZERD_LISTEN=.*/DOOZERD_LISTEN=${machine.address}/' \\
         -e 's/^DOOZERD_SEED=.*/DOOZERD_SEED=${this.voters.map(({ host }) => host).join()}/' \\
-        -e 's/^#DOOZERD_SECRET=/DOOZERD_SECRET=${this.#secret}/' ${envFile}
+        -e 's/^DOOZERD_SECRET=/DOOZERD_SECRET=${this.#secret}/' ${envFile}
       echo DOOZERD_MEMBER_TIMEOUT=${memberTimeoutSeconds} >>${envFile}`);
     if (this.#hasBackup) {
       await machine.run(`

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { settingSpecs, variableName } from '../../src/cli/doozerd/names.ts';
 import { createAuthority } from '../../src/io/x509/index.ts';
@@ -75,6 +75,8 @@ describe('the sources of options', () => {
       'restore-wait': '5m',
       audit: '/a/**',
       'log-level': 'debug',
+      'anonymous-read': 'true',
+      insecure: 'true',
       'secret-file': file('1', 'a'),
       'read-only-secret-file': file('2', 'b'),
       'old-secret-file': file('3', 'c'),
@@ -334,17 +336,6 @@ describe('a value that is not meant literally', () => {
     expect(await withYaml('backup: false\nbackup-key: k\netcd: Off')).toEqual(await run([]));
     expect(await withYaml('backup: b', { DOOZERD_BACKUP: 'no' })).toEqual(await run([]));
   });
-
-  it.each(['DOOZER_SECRET', 'DOOZER_RW_SECRET', 'DOOZER_RWSECRET_FILE', 'doozerd_secret'])(
-    'includes %s if the node would be open',
-    async (name) => {
-      const errors = expect.stringContaining(`unknown variable ${name}, and no secret is set`);
-      expect(await run([], { [name]: 'a' })).toMatchObject({ status: 2, errors });
-      const existing = ['--data-dir', usedDirectory('used')];
-      expect(await run(existing, { [name]: 'a' })).toMatchObject({ status: 0, errors });
-      expect(await run([], { [name]: 'a', DOOZERD_SECRET: 'a' })).toMatchObject({ errors: '' });
-    },
-  );
 });
 
 it('warns if a repeated flag drops a value', async () => {
@@ -373,34 +364,77 @@ describe('secrets', () => {
   });
 });
 
+it.each([
+  'DOOZERD_SECRET',
+  'DOOZERD_SECRET_FILE',
+  'DOOZER_RWSECRET',
+  'DOOZERD_OLD_SECRET',
+  'DOOZERD_TLS_AUTHORITY',
+])('rejects %s if it is set but empty', async (name) => {
+  const errors = expect.stringContaining(`${name} is set but empty`);
+  for (const value of ['', '\r'])
+    expect(await run([], { [name]: value })).toMatchObject({ status: 2, errors });
+});
+
 describe('unknown variables', () => {
-  it('cause a warning with the nearest name', async () => {
-    expect(await run([], { DOOZERD_DATADIR: '/d', DOOZERD_OPTS: '-w false' })).toMatchObject({
-      status: 0,
-      errors:
-        'doozerd: warning: ignoring the unknown variable DOOZERD_DATADIR; did you mean DOOZERD_DATA_DIR?\n' +
-        'doozerd: warning: ignoring the unknown variable DOOZERD_OPTS\n',
-    });
+  it.each([
+    ['DOOZERD_DATADIR', 'DATA_DIR'],
+    ['DOOZERD_TLSCERT', 'TLS_CERT'],
+    ['DOOZERD_CONFIG_FILE', 'CONFIG'],
+    ['DOOZERD_CLUSTER_NAME', 'CLUSTER'],
+    ['DOOZERD_RWSECRET', 'SECRET'],
+    ['doozerd_secret', 'SECRET'],
+    ['DOOZER_DATA_DIR', 'DATA_DIR'],
+    ['DOOZER_DATADIR', 'DATA_DIR'],
+    ['DOOZER_TLS_CERT', 'TLS_CERT'],
+    ['DOOZER_SECRET', 'SECRET'],
+    ['DOOZER_RW_SECRET', 'SECRET'],
+    ['DOOZER_RWSECRET_FILE', 'SECRET_FILE'],
+  ])(
+    'include the near miss %s, which is an error even for a node with data',
+    async (name, meant) => {
+      const directory = mkdtempSync(join(tmpdir(), 'doozer-used-'));
+      onTestFinished(() => rmSync(directory, { recursive: true }));
+      writeFileSync(join(directory, 'node'), '');
+      const { errors, status } = await run([], { DOOZERD_DATA_DIR: directory, [name]: 'hush' });
+      expect(status).toBe(2);
+      expect(errors).toContain(`unknown variable ${name}; rename it to DOOZERD_${meant},`);
+      expect(errors).not.toContain('hush');
+    },
+  );
+
+  it.each(['OPTS', 'ARGS', 'USER', 'BIN', 'HOME', 'PID_FILE', 'LOG_FILE', 'VERSION', 'IMAGE'])(
+    "cause only a warning if they are a script's own, such as DOOZERD_%s",
+    async (name) => {
+      expect(await run([], { [`DOOZERD_${name}`]: 'a' })).toMatchObject({
+        status: 0,
+        errors: `doozerd: warning: ignoring the unknown variable DOOZERD_${name}\n`,
+      });
+    },
+  );
+
+  it('may be passed to the flag that they resemble', async () => {
+    const config = file('own.yaml', 'cluster: a');
+    const env = { DOOZERD_DATA: '/d', DOOZERD_CONFIG_FILE: config };
+    const result = await run(['--data-dir', '/d', '--config', config], env);
+    expect(result).toMatchObject({ status: 0, errors: '' });
   });
 
-  it('include the name of an option with the prefix of the client', async () => {
-    const env = { DOOZER_DATA_DIR: '/d', DOOZER_URI: 'a', DOOZER_TLSCA: 'b' };
-    expect((await run([], env)).errors).toBe(
-      'doozerd: warning: ignoring the unknown variable DOOZER_DATA_DIR; did you mean DOOZERD_DATA_DIR?\n',
-    );
+  it('are ignored silently if they belong to a client', async () => {
+    const names = 'URI URL HOST HEALTH TLSCA TLSCERT TLSKEY BACKUP_SECRET SECRET LOCK_PATH';
+    const env = Object.fromEntries(names.split(' ').map((name) => [`DOOZER_${name}`, 'a']));
+    expect(await run([], { ...env, DOOZERD_SECRET: 'b' })).toMatchObject({ status: 0, errors: '' });
   });
 
-  it('are rejected if a misspelt secret would leave the node open', async () => {
-    expect(await run([], { DOOZERD_RWSECRET: 'a' })).toMatchObject({ status: 2, options: null });
-    expect((await run([], { DOOZERD_RWSECRET: 'a', DOOZER_RWSECRET: 'a' })).status).toBe(0);
-  });
-
-  it('are ignored silently if Kubernetes sets them for a Service', async () => {
-    const names =
-      'PORT SERVICE_HOST SERVICE_PORT SERVICE_PORT_DOOZER PORT_8046_TCP PORT_8046_TCP_ADDR WEB_PORT WEB_SERVICE_HOST';
-    const env = Object.fromEntries(
-      names.split(' ').map((name) => [`DOOZERD_${name}`, 'tcp://10.0.0.1:8046']),
-    );
-    expect(await run([], env)).toEqual(await run([]));
-  });
+  it.each(['DOOZERD', 'DOOZERD_PEERS', 'DOOZERD_WEB', 'DOOZER', 'DOOZER_PEERS'])(
+    'are ignored silently if Kubernetes or Docker sets them for %s',
+    async (prefix) => {
+      const names =
+        'PORT SERVICE_HOST SERVICE_PORT SERVICE_PORT_DOOZER PORT_8046_TCP PORT_8046_TCP_ADDR ENV_DOOZERD_SECRET ENV_WEB';
+      const env = Object.fromEntries(
+        names.split(' ').map((name) => [`${prefix}_${name}`, 'tcp://10.0.0.1:8046']),
+      );
+      expect(await run([], { ...env, [`${prefix}_NAME`]: '/app/link' })).toEqual(await run([]));
+    },
+  );
 });

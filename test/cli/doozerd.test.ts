@@ -310,10 +310,6 @@ describe('doozerd', () => {
     };
     const secrets = { rw: 'new, "w" ', ro: 'r', oldRw: 'a,b ', oldRo: 'r' };
     expect((await run([], env)).options?.secrets).toEqual(secrets);
-    expect((await run([], { DOOZERD_OLD_SECRET: '' })).options?.secrets).toEqual({
-      rw: '',
-      ro: '',
-    });
   });
 
   it.each([

@@ -11,7 +11,7 @@ import { runCase } from './support/run.ts';
 /** The extra daemon options for each setting. */
 const optionsBySetting: Readonly<Record<Setting, Partial<DaemonOptions>>> = {
   plain: {},
-  rw: { secrets: { rw: 'change', ro: '' } },
+  rw: { secrets: { rw: 'change', ro: '', allowsAnonymousReads: true } },
   both: { secrets: { rw: 'change', ro: 'look' } },
   forgetful: { historyRevisions: 20 },
 };

@@ -11,8 +11,8 @@ import { eventually } from '../support/until.ts';
 import { connectReleased, patienceMs } from './support.ts';
 
 /** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */
-async function startProgram(installed, addresses) {
-  const client = await connectReleased(installed, addresses);
+async function startProgram(installed, addresses, secret) {
+  const client = await connectReleased(installed, addresses, secret);
   const lock = await client.lock('/upgrade/lock', { lengthMs: patienceMs });
   const from = (await client.revision()) + 1;
   const [written, watched] = [[], []];
@@ -65,7 +65,9 @@ export class RollingUpgrade {
   }
 
   doozer(words) {
-    return this.#sandbox.run('current', `doozer -a ${this.#addresses.join(',')} ${words}`);
+    const secret = this.#sandbox.env.DOOZER_RWSECRET;
+    const uri = `doozer:?ca=${this.#addresses.join('&ca=')}${secret ? `&sk=${secret}` : ''}`;
+    return this.#sandbox.run('current', `doozer -a ${uri} ${words}`);
   }
 
   /** Waits until each node is a healthy voter of its release, and returns the cluster's status. */
@@ -95,7 +97,11 @@ export class RollingUpgrade {
     const { members } = await this.healthy();
     const leader = addresses.indexOf(members.find(({ part }) => part === 'leader').address);
     const [first, second] = [0, 1, 2].filter((i) => i !== leader);
-    const program = await startProgram(sandbox.install('released'), addresses);
+    const program = await startProgram(
+      sandbox.install('released'),
+      addresses,
+      sandbox.env.DOOZER_RWSECRET,
+    );
     onTestFinished(program.close);
 
     const progress = async (i) => {

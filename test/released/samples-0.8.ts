@@ -150,7 +150,7 @@ async function queryIsolated(sandbox, script, host, call) {
   const shell = `
     ip link set lo up
     doozerd=$1
-    start() { "$0" "$doozerd" -c wildcard -w false --data-dir "$1" -l "$2:15194" >&2 & }
+    start() { "$0" "$doozerd" -c wildcard --insecure -w false --data-dir "$1" -l "$2:15194" >&2 & }
     ${script}
     "$0" --input-type=module -e "$2"`;
   const args = ['sh', '-ec', shell, process.execPath, join(top, 'bin/doozerd.js'), program];

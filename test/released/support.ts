@@ -30,9 +30,9 @@ export const connectTimeout = /no connection within \d+ ms|Cannot reach \S+ no r
 export const top = fileURLToPath(new URL('../../', import.meta.url));
 
 /** Connects with the library of a release, and with timeouts that a slow machine does not reach. */
-export async function connectReleased(installed, addresses) {
+export async function connectReleased(installed, addresses, secret = '') {
   const { connect } = await releasedLibrary(installed);
-  return connect({ addresses, openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs });
+  return connect({ addresses, secret, openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs });
 }
 
 /** Installs the latest release once for all tests. At a fixed path, it can also reuse its code cache. */

@@ -136,7 +136,7 @@ export class EtcdDataDirectory {
       existsSync(join(path, 'snap')) || (hasLog && existsSync(join(path, 'wal')));
     let aside = join(this.memberDirectory, 'imported');
     for (let n = 2; isTaken(aside); n++) aside = join(this.memberDirectory, `imported-${n}`);
-    mkdirSync(aside, { recursive: true });
+    mkdirSync(aside, { recursive: true, mode: 0o700 });
     if (hasLog) this.#moveLogAside(aside);
     renameSync(join(this.memberDirectory, 'snap'), join(aside, 'snap'));
   }

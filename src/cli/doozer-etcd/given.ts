@@ -1,8 +1,9 @@
 // Collects etcd's flags from the command line and the environment, or from the configuration file.
 import type { ParsedFlags } from '../arguments/flags.ts';
-import { readText, serviceLink } from '../doozerd/load-settings.ts';
+import { readText } from '../doozerd/load-settings.ts';
 import { parseSwitch } from '../doozerd/options.ts';
 import { badUsageError, unusableOptionError } from '../doozerd/setting.ts';
+import { serviceLink } from '../doozerd/unknown-variables.ts';
 import type { Terminal } from '../terminal.ts';
 import type { GivenEntry } from './config-file.ts';
 import { type EtcdFlag, findEtcdFlag, findEtcdVariable } from './flags.ts';

@@ -67,7 +67,7 @@ export async function doozerEtcd(
   const peer = translate(t, name, directory, await readRecordedMember(directory.doozerDataPath));
   const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
   const logFormat = t.validatedFlagValue('log-format', /^(json|console)$/, 'json or console');
-  reportMistakes(t.settings, options.dataDirectory, { env: terminal.env, printError: warn });
+  reportMistakes(t.settings, options.dataDirectory, { printError: warn });
   if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
   const initialEtcdData = directory.restoredPeerUrls && directory.readRestoredData();

@@ -7,13 +7,7 @@ import { readEnvVariable } from '../../client/discovery/index.ts';
 import { optionEntries } from '../../server/daemon/config/index.ts';
 import { allGiven, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import type { Terminal } from '../terminal.ts';
-import {
-  nearestSetting,
-  type SettingSpec,
-  settingSpecs,
-  variableName,
-  variablePrefix,
-} from './names.ts';
+import { nearestSetting, type SettingSpec, settingSpecs, variableName } from './names.ts';
 import { resolveSetting } from './resolve-setting.ts';
 import {
   badUsageError,
@@ -23,15 +17,9 @@ import {
   unusableOptionError,
 } from './setting.ts';
 import { adaptFileToReplica, warnIfAuthorityIsPublic } from './shared-file.ts';
+import { checkUnknownVariables } from './unknown-variables.ts';
 
 type Environment = Terminal['env'];
-
-/**
- * The variables that Kubernetes sets for a Service, and Docker for a link, whose name starts with
- * "doozerd".
- */
-export const serviceLink =
-  /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_\w+)?)?)$|^DOOZERD_(NAME$|ENV_)/;
 
 /**
  * Returns each setting from the first source that has it, with secrets read from their files. With
@@ -46,6 +34,7 @@ export async function loadSettings(
 ): Promise<Settings> {
   const { env } = terminal;
   if (only === undefined) rejectRemovedVariables(env);
+  rejectEmptySecrets(env, only);
   const file = lastGiven(flags, 'config') ?? readEnvVariable(env, variableName('config'))?.trim();
   const sources = [
     fromFlags(flags),
@@ -76,8 +65,9 @@ export async function loadSettings(
   adaptFileToReplica(settings);
   warnIfAuthorityIsPublic(settings, file, terminal);
   reportRepeatedFlags(flags, terminal);
-  reportUnknownVariables(terminal, only === undefined && !settings.has('secret'));
-  if (only === undefined) reportClientPrefix(settings, terminal);
+  // A script may pass its own variable to --config too.
+  const config: Setting = { source: 'flag', name: '--config', values: [file ?? ''] };
+  checkUnknownVariables(new Map(settings).set('config', config), terminal, only);
   return settings;
 }
 
@@ -86,6 +76,17 @@ function rejectRemovedVariables(env: Environment): void {
   for (const [, { flag, removedVariable: name }] of optionEntries) {
     if (name !== undefined && readEnvVariable(env, name))
       throw badUsageError(`unknown variable ${name}; rename it to ${variableName(flag)}`);
+  }
+}
+
+/** Such a variable usually comes from another one that is not set. */
+function rejectEmptySecrets(env: Environment, only: readonly string[] | undefined): void {
+  for (const { name, secret, variable } of settingSpecs) {
+    if (secret !== 'whole' || only?.includes(name) === false) continue;
+    for (const each of [variableName(name), variableName(`${name}-file`), variable ?? []].flat()) {
+      if (env[each] !== undefined && !readEnvVariable(env, each)?.trim())
+        throw badUsageError(`${each} is set but empty; give it a value, or unset it`);
+    }
   }
 }
 
@@ -125,43 +126,6 @@ function fromVariables(env: Environment, source: 'variable' | 'original-variable
     if (value) settings.set(spec.name, { source, name, values: [value] });
   }
   return settings;
-}
-
-/**
- * Only warns, because a script may use such variables for itself. The
- * exception is a misspelt secret that would leave the node open to everyone.
- */
-function reportUnknownVariables(
-  terminal: Pick<Terminal, 'env' | 'printError'>,
-  isOpen: boolean,
-): void {
-  const known = new Set(['config', ...settingSpecs.map(({ name }) => name)].map(variableName));
-  for (const [name, value] of Object.entries(terminal.env)) {
-    if (!value || !name.startsWith(variablePrefix) || known.has(name) || serviceLink.test(name))
-      continue;
-    const near = nearestSetting(name.slice(variablePrefix.length));
-    const hint = near === null ? '' : `; did you mean ${variableName(near)}?`;
-    if (isOpen && (near === 'secret' || near === 'secret-file'))
-      throw badUsageError(`unknown variable ${name}, and no secret is set${hint}`);
-    terminal.printError(`doozerd: warning: ignoring the unknown variable ${name}${hint}`);
-  }
-}
-
-/** Warns about a variable such as DOOZER_DATA_DIR, whose prefix lacks the last letter. */
-function reportClientPrefix(
-  settings: Settings,
-  { env, printError }: Pick<Terminal, 'env' | 'printError'>,
-): void {
-  for (const name of ['config', ...settingSpecs.map((spec) => spec.name)]) {
-    const variable = variableName(name).replace(variablePrefix, 'DOOZER_');
-    const option = name.replace(/-file$/, '');
-    // `reportMistakes` handles the secret, and `doozer` reads the other two.
-    const isExempt = option === 'secret' || name === 'boot-uri' || name === 'backup-secret';
-    if (!env[variable] || settings.has(option) || isExempt) continue;
-    printError(
-      `doozerd: warning: ignoring the unknown variable ${variable}; did you mean ${variableName(name)}?`,
-    );
-  }
 }
 
 async function fromFile(file: string): Promise<Settings> {

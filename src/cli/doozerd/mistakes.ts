@@ -4,13 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findEtcdVariable } from '../doozer-etcd/flags.ts';
 import type { Terminal } from '../terminal.ts';
-import {
-  isPathSetting,
-  nearestSetting,
-  type SettingSpec,
-  settingSpecs,
-  variableName,
-} from './names.ts';
+import { isPathSetting, type SettingSpec, settingSpecs, variableName } from './names.ts';
 import {
   badUsageError,
   describeSetting,
@@ -30,13 +24,10 @@ const takesBoolean = ['web', 'cluster'];
 export function reportMistakes(
   settings: Settings,
   dataDirectory: string | null,
-  { env, printError }: Pick<Terminal, 'env' | 'printError'>,
+  { printError }: Pick<Terminal, 'printError'>,
 ): void {
-  const mistakes = [
-    ...settingSpecs.map((spec) => findLiteral(spec, settings.get(spec.name))),
-    settings.has('secret') ? null : findMisnamedSecret(env),
-  ];
-  for (const mistake of mistakes) {
+  for (const spec of settingSpecs) {
+    const mistake = findLiteral(spec, settings.get(spec.name));
     if (mistake === null) continue;
     if (dataDirectory === null || !existsSync(join(dataDirectory, 'node')))
       throw badUsageError(mistake);
@@ -91,22 +82,6 @@ function findLiteral(
     const remedy =
       spec.name === 'data-dir' ? 'give a directory, or "none"' : 'give a value, or remove it';
     return `${label} is not a switch, so the value is that literal word; ${remedy}`;
-  }
-  return null;
-}
-
-/** Finds a variable such as DOOZER_SECRET, which mixes the two valid names. */
-function findMisnamedSecret(env: Terminal['env']): string | null {
-  for (const [name, value] of Object.entries(env)) {
-    const [, rest] = /^(?:DOOZERD?_)(.+)/i.exec(name) ?? [];
-    const near =
-      value && rest !== undefined
-        ? nearestSetting(rest.replace(/^rw_?(?=secret_?file)/i, ''))
-        : null;
-    if (near !== 'secret' && near !== 'secret-file') continue;
-    // Such a variable is valid, but counts as unset.
-    if (name === variableName(near) || name === 'DOOZER_RWSECRET') continue;
-    return `unknown variable ${name}, and no secret is set, so everyone can write; did you mean ${variableName(near)}?`;
   }
   return null;
 }

@@ -95,26 +95,27 @@ export const isPathSetting = (
   (kind === 'dir' && text !== 'none') ||
   (kind === 'store' && !/^[a-z][a-z0-9+.-]+:/i.test(text));
 
-export const variablePrefix = 'DOOZERD_';
+const variablePrefix = 'DOOZERD_';
 
 export const variableName = (name: string): string =>
   variablePrefix + name.toUpperCase().replaceAll('-', '_');
 
+export const normaliseName = (name: string): string => name.toLowerCase().replace(/[-_. ]/g, '');
+
 /** Returns the setting that an unknown key or variable was probably meant to be, or `null`. */
 export function nearestSetting(text: string): string | null {
-  const normalise = (name: string) => name.toLowerCase().replace(/[-_. ]/g, '');
   const names = new Map<string, string>([['config', 'config']]);
   for (const spec of settingSpecs) {
     const variable = spec.variable?.replace('DOOZER_', '') ?? spec.name;
     for (const name of [...flagNames(spec), ...(spec.removedNames ?? []), variable])
-      names.set(normalise(name), spec.name);
+      names.set(normaliseName(name), spec.name);
   }
   // The names in `startNode`, and the first part of a group such as `tls`.
   for (const [name, { flag }] of optionEntries) {
-    for (const other of [name, name.replace(/\..*/, '')].map(normalise))
+    for (const other of [name, name.replace(/\..*/, '')].map(normaliseName))
       if (!names.has(other)) names.set(other, flag);
   }
-  return names.get(suggestName(normalise(text), [...names.keys()]) ?? '') ?? null;
+  return names.get(suggestName(normaliseName(text), [...names.keys()]) ?? '') ?? null;
 }
 
 export const configFlag: Flag = {

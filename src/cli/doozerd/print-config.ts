@@ -27,6 +27,8 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
     join: options.attach.join() || undefined,
     seed: options.seeds?.join(),
     'hand-over-slot': String(options.handsOverSlot === true),
+    insecure: String(options.isInsecure === true),
+    'anonymous-read': String(options.secrets.allowsAnonymousReads === true),
     replica: String(options.isReplica === true),
     'tls-client-auth': String(options.tls?.clientsCertified === true),
     'log-level': options.logLevel,

@@ -43,7 +43,6 @@ export function formatServerFile(plan: ClusterPlan, secrets: ClusterSecrets): st
         ]),
     `min-voters: ${votersMin}`,
     `secret: ${quoteForYaml(secrets.readWrite)}`,
-    '# Without a read-only secret, anyone could read.',
     `read-only-secret: ${quoteForYaml(secrets.readOnly)}`,
     ...(store === null
       ? []

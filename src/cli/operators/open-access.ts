@@ -38,7 +38,7 @@ export function formatOpenAccess(status: OpenAccessStatus | null): [string, stri
   if (readOnly.length > 0) {
     rows.push([
       'open access',
-      `reads are open to clients without a secret at ${readOnly.join(', ')}; to close them, set DOOZERD_READ_ONLY_SECRET on all nodes, or create a client secret with \`doozer access add NAME --read GLOB\``,
+      `reads are open to clients without a secret at ${readOnly.join(', ')}; to close them, restart those nodes without --anonymous-read, or create a client secret with \`doozer access add NAME --read GLOB\``,
     ]);
   }
   return rows;

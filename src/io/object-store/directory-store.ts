@@ -195,7 +195,7 @@ export class DirectoryStore implements ObjectStore {
       await stat(this.#root);
       const path = join(this.#root, tempPrefix + randomUUID());
       try {
-        const file = await open(path, 'wx');
+        const file = await open(path, 'wx', 0o600);
         return await withFile(file, async () => Math.floor((await file.stat()).mtimeMs));
       } catch (error) {
         // Without write access, fall back to the local clock.
@@ -220,7 +220,7 @@ export class DirectoryStore implements ObjectStore {
     const path = this.#toFilePath(name);
     const directory = dirname(path);
     // Only markers are in the root. They hold no secret, and nodes must be able to read one that an
-    // operator with a strict umask wrote.
+    // operator wrote as another user.
     const mode = directory === this.#root ? 0o644 : null;
     for (let tries = 1; ; tries++) {
       const tempPath = join(directory, tempPrefix + randomUUID());
@@ -247,7 +247,7 @@ export class DirectoryStore implements ObjectStore {
     for (const part of directory.split('/')) {
       path = join(path, part);
       try {
-        await mkdir(path);
+        await mkdir(path, 0o700);
         await inheritOwner(path);
       } catch (error) {
         if (getFileErrorCode(error) !== 'EEXIST') throw error;
@@ -347,7 +347,7 @@ async function readAll(
 }
 
 async function writeDurably(path: string, bytes: Uint8Array, mode: number | null): Promise<void> {
-  const file = await open(path, 'wx');
+  const file = await open(path, 'wx', 0o600);
   await withFile(file, async () => {
     await inheritOwner(path);
     if (mode !== null) await file.chmod(mode).catch(() => {});

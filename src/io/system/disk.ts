@@ -91,7 +91,7 @@ async function renameWhenClosed(from: string, to: string): Promise<void> {
 
 async function createEmptyFile(path: string): Promise<void> {
   if (await pathExists(path)) return;
-  await writeFile(path, '');
+  await writeFile(path, '', { mode: 0o600 });
   await inheritOwner(path);
 }
 
@@ -134,7 +134,7 @@ async function createDirectoryDurably(path: string): Promise<void> {
 /** Avoids `recursive`, which retries forever where directories cannot be created, as in /proc. */
 async function makeDirectory(path: string): Promise<void> {
   try {
-    await mkdir(path);
+    await mkdir(path, 0o700);
     await inheritOwner(path);
   } catch (error) {
     // Another caller may be creating the same path concurrently.

@@ -51,7 +51,7 @@ type Callback<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
 const openDescriptor = (path: string, how: number): Promise<number> =>
   new Promise((resolve, reject) => {
-    open(path, how, 0o644, (error, opened) => (error ? reject(error) : resolve(opened)));
+    open(path, how, 0o600, (error, opened) => (error ? reject(error) : resolve(opened)));
   });
 
 /**

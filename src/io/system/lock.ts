@@ -204,7 +204,7 @@ class HeldDirectoryLock implements DirectoryLock {
       if (readDirectoryId(this.#path) !== own.directoryId) return false;
       const found = this.#readLockText();
       if (found !== null && namesOtherHolder(found, own.text)) return false;
-      writeFileSync(this.#path, own.text, { flag: found === null ? 'wx' : 'w' });
+      writeFileSync(this.#path, own.text, { flag: found === null ? 'wx' : 'w', mode: 0o600 });
       own.ino = statSync(this.#path).ino;
       return this.#readLockText() === own.text;
     } catch {
@@ -341,7 +341,7 @@ async function isHolderUnresponsive(
 async function writeLockFile(path: string, mine: string, replaces: boolean): Promise<boolean> {
   const tempPath = `${path}.${process.pid}.${randomToken()}`;
   try {
-    await writeFile(tempPath, mine, { flag: 'wx' });
+    await writeFile(tempPath, mine, { flag: 'wx', mode: 0o600 });
     await inheritOwner(tempPath);
     if (replaces) await rename(tempPath, path);
     else await link(tempPath, path);

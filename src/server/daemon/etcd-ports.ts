@@ -10,7 +10,7 @@ import type { NodeCertificates } from './tls.ts';
 
 type EtcdPort = EndpointUrl & { readonly servesApi: boolean };
 /** `boundAddress` is numeric, and has the port that was chosen for port 0. */
-type BoundEtcdPort = EtcdPort & { readonly boundAddress: string };
+export type BoundEtcdPort = EtcdPort & { readonly boundAddress: string };
 
 export function listEtcdPorts(options: DaemonOptions): EtcdPort[] {
   const { etcd, etcdListenUrls = [], etcdMetricsUrls = [] } = options;
@@ -66,5 +66,6 @@ export function toEtcdEndpoint(
     );
   // A port that shares the node's TLS settings also shares its rule: a secret suffices for metrics.
   const metricsNeedCertificate = tls?.clientsCertified === true && (etcd !== null || !servesApi);
-  return { address: boundAddress, tls, servesApi, metricsNeedCertificate };
+  const hidesNames = main?.clientsCertified === true;
+  return { address: boundAddress, tls, servesApi, metricsNeedCertificate, hidesNames };
 }

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterError, diagnoseSecret, getAdvice, must } from '../../base/index.ts';
 import { forwardAbort, onAbort } from '../../io/async/index.ts';
+import type { Disk } from '../../io/interfaces/index.ts';
 import {
   getAddressHost,
   getAddressPort,
@@ -33,10 +34,12 @@ import { type BudgetedOptions, withMemoryBudget } from './budget.ts';
 import { findClusterName } from './cluster-name.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
+import { protectDirectory, rejectLostProtection } from './directory-protection.ts';
 import { explainFullDisk } from './directory-sizes.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
 import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
+import { rejectOpenListeners } from './exposure.ts';
 import { ProcessHost } from './host.ts';
 import { listMemberAddresses, thisMachine } from './host-network.ts';
 import { verifyInstallation } from './installation.ts';
@@ -92,6 +95,7 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
         'creating a new data directory with an unusual name',
       );
     await rejectMistakenDirectory(dataDirectory);
+    rejectLostProtection(dataDirectory, options);
   }
   const { program, web } = options;
   const advice = getAdvice(program);
@@ -103,6 +107,7 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const [listen = options.listen] = reserved;
   const boundWeb = reserved[1 + etcdPorts.length] ?? web;
   const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: reserved[i + 1] ?? '' }));
+  rejectOpenListeners(options, { listen, web: boundWeb, etcdPorts: boundPorts });
   const initialUrls = options.mixedSchemes?.initialUrls ?? [];
   const record = new PeerRecord({ dataDirectory, initialUrls, logger });
   await record.load();
@@ -208,6 +213,15 @@ async function chooseOwnAddress(
 /** Returns the data directory, unless the node keeps its data in memory. */
 const getRealDirectory = ({ disk, dataDirectory }: DaemonOptions): string | null =>
   disk === undefined ? dataDirectory : null;
+
+const afterLock = (disk: Disk, onLocked: (disk: Disk) => Promise<void>): Disk => ({
+  ...disk,
+  lock: async (path, takeoverMarker) => {
+    const lock = await disk.lock(path, takeoverMarker);
+    await onLocked(disk);
+    return lock;
+  },
+});
 
 /** Reported until the copier's first report arrives. */
 const initialBackupHealth: BackupHealth = {
@@ -501,16 +515,25 @@ class RunningDaemon implements Daemon {
       etcd: this.#etcdEndpoints,
       portBinder: this.#portBinder,
     };
+    const system = createSystemEnvironment(
+      addresses,
+      this.#host,
+      this.#connectionLimiter,
+      { tls: this.#tls.main, peers: this.#peers },
+      this.#browserRules,
+      this.#options,
+    );
+    let lockedDisk: Disk | undefined;
+    const protect = async () =>
+      lockedDisk && protectDirectory(lockedDisk, this.#options, this.#logger);
     this.#environment = {
-      ...createSystemEnvironment(
-        addresses,
-        this.#host,
-        this.#connectionLimiter,
-        { tls: this.#tls.main, peers: this.#peers },
-        this.#browserRules,
-        this.#options,
-      ),
-      ...(disk && { openDisk: async () => disk }),
+      ...system,
+      openDisk: async (directory) =>
+        disk ??
+        afterLock(await system.openDisk(directory), (locked) => {
+          lockedDisk = locked;
+          return protect();
+        }),
       ...(backup &&
         copier && {
           backup: {
@@ -539,6 +562,8 @@ class RunningDaemon implements Daemon {
     const { onInstanceStarted, isReplica } = this.#options;
     const starting = isReplica === true ? ReplicaInstance.start(deps) : startNodeInstance(deps);
     const instance = await starting.finally(() => loading.stop());
+    // A new node has only now taken its directory.
+    await protect();
     onInstanceStarted?.(instance.node.id);
     return instance;
   }

@@ -45,8 +45,8 @@ export type StartNodeOptions = {
    */
   readonly replica?: boolean;
   /**
-   * The secret for peers and read-write clients. It must be the same on all nodes. By default none
-   * is required.
+   * The secret for peers and read-write clients. It must be the same on all nodes. Without it or client
+   * certificates, the node listens only on loopback. An empty string is an error.
    */
   readonly secret?: string;
   /** The secret for read-only clients. */
@@ -57,6 +57,16 @@ export type StartNodeOptions = {
    */
   readonly oldSecret?: string;
   readonly oldReadOnlySecret?: string;
+  /**
+   * Lets clients without a secret read all data, until the first client secret is created.
+   * (--anonymous-read)
+   */
+  readonly anonymousRead?: boolean;
+  /**
+   * Starts without a secret on an address other than loopback, where anyone who reaches the node can
+   * read and change all data. Also starts without the secret or TLS that `data` had. (--insecure)
+   */
+  readonly insecure?: boolean;
   /** Enables TLS on all ports and for peer connections. (--tls-cert, --tls-key, --tls-ca, --tls-client-auth) */
   readonly tls?: NodeTls;
   /**
@@ -231,6 +241,7 @@ export type RunningNode = {
 /** The options of `startCluster`, which apply to all its nodes. */
 export type StartClusterOptions = Pick<
   StartNodeOptions,
+  | 'anonymousRead'
   | 'clusterName'
   | 'historyMs'
   | 'historyRevisions'

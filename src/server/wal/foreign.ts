@@ -4,7 +4,12 @@ import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { isValueFileName } from '../values/index.ts';
 import { withFile } from './files.ts';
-import { dataDirNames, isSnapshotName, parseSegmentNumber } from './format/layout.ts';
+import {
+  dataDirNames,
+  isSnapshotName,
+  parseSegmentNumber,
+  securityMarks,
+} from './format/layout.ts';
 import { slotBytes } from './hard-state.ts';
 import { hasUnfinishedRestore, type Identity, readIdentity } from './identity.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
@@ -52,8 +57,8 @@ export async function clearForRestore(disk: Disk): Promise<void> {
   if (await hasUnfinishedRestore(disk)) {
     const { hardState, identity, log, reserve, snapshots, values } = dataDirNames;
     for (const name of [hardState, log, reserve, snapshots, values]) await disk.remove(name);
-    // A node that was refused a start may have written `peers` and `tls` first.
-    known.push(identity, 'peers', 'tls');
+    // A node that was refused a start may have written these first.
+    known.push(identity, 'peers', 'tls', ...Object.values(securityMarks));
   }
   // Allow the lock file, a temporary lock file from a killed process, and hidden names. Some file
   // systems show `.snapshot`, and a node creates no hidden files.

@@ -6,7 +6,7 @@
 // durable data is lost, recovery repairs it, refuses to start, or marks the node as suspect,
 // meaning that it may have lost entries that it acknowledged (D4).
 
-export { dataDirNames } from './format/layout.ts';
+export { dataDirNames, securityMarks } from './format/layout.ts';
 export type { Identity } from './identity.ts';
 export { markRestore, readIdentity, readRestoreCommand } from './identity.ts';
 export type { IntentFile } from './intent.ts';

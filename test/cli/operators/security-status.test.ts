@@ -25,8 +25,10 @@ const getStatus = async (uri) => JSON.parse((await run(uri, '--json', 'status'))
 const secrets = { rw: 's', ro: '' };
 
 describe('open access', () => {
-  test('is reported with only the read-write secret, until a client secret exists', async () => {
-    const { address } = await nodes.start('0', { secrets });
+  test('is reported with --anonymous-read, until a client secret exists', async () => {
+    const { address } = await nodes.start('0', {
+      secrets: { ...secrets, allowsAnonymousReads: true },
+    });
     const uri = `doozer:?ca=${address}&sk=s`;
     const { output, status } = await run(uri, 'status');
     expect(output).toContain('\nopen access  reads are open to clients without a secret');
@@ -37,8 +39,8 @@ describe('open access', () => {
     expect((await getStatus(uri)).openAccess).toBe(null);
   });
 
-  test('is not reported with a read-only secret', async () => {
-    const { address } = await nodes.start('0', { secrets: { rw: 's', ro: 'r' } });
+  test('is not reported with a secret', async () => {
+    const { address } = await nodes.start('0', { secrets });
     expect((await getStatus(`doozer:?ca=${address}&sk=s`)).openAccess).toBe(null);
   });
 

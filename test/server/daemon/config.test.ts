@@ -73,6 +73,10 @@ const accepted: [string, object][] = [
     { origins: ['https://App.example'], hosts: ['B'] },
   ],
   ['hist=1d12h', { historyMs: 36 * hourMs }],
+  [
+    'insecure=true anonymous-read=true DOOZERD_SECRET=a',
+    { insecure: true, anonymousRead: true, secret: 'a' },
+  ],
   ['hist=20', { historyRevisions: 20 }],
   ['timeout=0 pulse=0.01', { silenceMs: 0, pulseMs: 10 }],
   ['min-voters=3 clients-per-ip=9', { minVoters: 3, clientsPerAddress: 9 }],

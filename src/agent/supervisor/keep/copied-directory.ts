@@ -1,10 +1,10 @@
 import { ClusterError } from '../../../base/index.ts';
-import { createDirectories } from '../../../io/directories/index.ts';
 import type { KeptData, LoadRequest, LoadResult } from '../../run-loop/index.ts';
 import { readLatestState } from './holders.ts';
 import { readIdentity } from './identity.ts';
 import { loadSave } from './load.ts';
 import {
+  createKeptDirectory,
   createMetadataDirectory,
   listContents,
   moveAll,
@@ -38,7 +38,7 @@ export class CopiedDirectory implements KeptData {
 
   async load({ answers, signal }: Pick<LoadRequest, 'answers' | 'signal'>): Promise<LoadResult> {
     const { root, store } = this.#location;
-    createDirectories(root);
+    createKeptDirectory(root);
     if (listContents(root).length > 0 && !isCopy(root)) {
       throw badArgument(`"${root}" is not empty: --from needs a dedicated directory`);
     }

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { getErrorCode, utf8 } from '../../../base/index.ts';
 import { createDirectories, replaceFile, replaceFileSync } from '../../../io/directories/index.ts';
 import { hasProcFileSystem } from '../processes.ts';
@@ -87,13 +87,19 @@ export async function writeMetadataAsync(
   await replaceFile(metadataPath(root, file), json, { suffix: '.draft' });
 }
 
+/** Its parents stay open, because a load may give the directory to another user. */
+export function createKeptDirectory(root: string): void {
+  createDirectories(dirname(root));
+  createDirectories(root, 0o700);
+}
+
 /**
  * Creates the kept directory if necessary, and `.doozer` in it, even if the directory is read-only.
  */
 export function createMetadataDirectory(root: string): void {
   const path = join(root, metadataDirectory);
   if (existsSync(path)) return;
-  createDirectories(root);
+  createKeptDirectory(root);
   const before = { path: '', ...readPermissions(root) };
   makeWritable(root);
   createDirectories(path, 0o700);

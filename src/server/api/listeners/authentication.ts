@@ -1,6 +1,7 @@
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { type HttpRequestHead, sendText, type TextResponse } from '../../../io/system/index.ts';
 import type { ClientPermissions, Server } from '../rpc/index.ts';
+import type { ListenerTls } from './tls.ts';
 
 export type AuthenticationDeps = { readonly server: Server; readonly clock: Clock };
 
@@ -44,16 +45,22 @@ export function authenticateRequest(
   }
 }
 
-/** As in etcd, enabling its authentication does not close the metrics. Secrets do. */
+/**
+ * As in etcd, enabling its authentication does not close the metrics. Secrets do. A client that lacks
+ * a required certificate gets them without the names of directories.
+ */
 export function authenticateMetricsRequest(
-  deps: AuthenticationDeps,
+  deps: AuthenticationDeps & { readonly tls?: ListenerTls | null },
   request: HttpRequestHead,
   response: TextResponse,
   onAuthenticated: (permissions: ClientPermissions) => void,
 ): void {
-  if (deps.server.credentialVerifier.hasClientSecrets)
+  const { server, tls } = deps;
+  if (server.credentialVerifier.hasClientSecrets)
     authenticateRequest(deps, request, response, onAuthenticated);
-  else onAuthenticated(deps.server.anonymousPermissions);
+  else if (tls?.clientsCertified === true && !tls.certificates.admitsClient(request.socket))
+    onAuthenticated(server.credentialVerifier.deniedPermissions);
+  else onAuthenticated(server.anonymousPermissions);
 }
 
 /**

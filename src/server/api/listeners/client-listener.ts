@@ -85,7 +85,7 @@ export class ClientListener {
       getNotReadyReason: (excluded) => server.notReadyReason(excluded),
       metrics: this.metrics,
       authenticateMetricsRequest: (request, response, then) =>
-        authenticateMetricsRequest({ server, clock }, request, response, then),
+        authenticateMetricsRequest(deps, request, response, then),
       findApiHandler: (path) => (isApiPath(path) ? this.#httpApi.onRequest : undefined),
       pageHandler: null,
     });

@@ -230,7 +230,12 @@ export class Server {
   /** Verifies the credentials of protocols that send a token or a certificate with each call. */
   get credentialVerifier(): Pick<
     Authenticator,
-    'login' | 'authenticateToken' | 'authenticateCertificate' | 'users' | 'hasClientSecrets'
+    | 'login'
+    | 'authenticateToken'
+    | 'authenticateCertificate'
+    | 'users'
+    | 'hasClientSecrets'
+    | 'deniedPermissions'
   > {
     return this.#authenticator;
   }

@@ -57,6 +57,7 @@ export function resolveConfig(
     ...(connectionsMax !== undefined && { connectionsMax }),
     ...(clientsPerAddress !== undefined && { clientsPerAddress }),
     secrets: resolveSecrets(values),
+    ...(values.insecure === true && { isInsecure: true }),
     ...tls,
     ...(backup !== null && { backup }),
     ...(restoreWaitMs !== undefined && { restoreWaitMs }),
@@ -82,7 +83,13 @@ function resolveSecrets(values: OptionValues): NodeConfig['secrets'] {
   const { oldReadOnlySecret: oldRo, oldSecret: oldRw, readOnlySecret = '', secret = '' } = values;
   if (values.peerSecret) return { rw: values.peerSecret, ro: '', isPeerOnly: true };
   if (values.secretOptional) return { rw: secret, ro: '', isPeerOnly: true, isOptional: true };
-  return { rw: secret, ro: readOnlySecret, ...(oldRw && { oldRw }), ...(oldRo && { oldRo }) };
+  return {
+    rw: secret,
+    ro: readOnlySecret,
+    ...(oldRw && { oldRw }),
+    ...(oldRo && { oldRo }),
+    ...(values.anonymousRead === true && { allowsAnonymousReads: true }),
+  };
 }
 
 function resolveTiming(values: OptionValues, frontEnd: OptionFrontEnd): Pick<NodeConfig, 'timing'> {

@@ -158,6 +158,17 @@ export const nodeOptions = {
     removedVariable: 'DOOZER_ROSECRET_OLD',
     requires: { readOnlySecret: rotation },
   },
+  anonymousRead: {
+    type: 'boolean',
+    flag: 'anonymous-read',
+    help: 'let clients without a secret read all data, until the first client secret is created; the web view and the metrics still need a secret',
+    requires: { secret: 'without a secret, everyone can read and write' },
+  },
+  insecure: {
+    type: 'boolean',
+    flag: 'insecure',
+    help: 'start without a secret on an address other than loopback, where anyone who reaches the node can read and change all data; also start without the secret or TLS that the data directory had',
+  },
   tlsAuthority: {
     type: 'string',
     flag: 'tls-authority',

@@ -53,6 +53,10 @@ function normalise(
   frontEnd: OptionFrontEnd,
 ): Value {
   if (value === undefined || spec.type === 'boolean') return value;
+  if (value === '' && spec.secret === 'whole') {
+    const message = `${frontEnd.formatOptionName(name)} is set but empty; give it a value, or omit it`;
+    throw frontEnd.createError('usage', message);
+  }
   const parse = (text: string, format: ValueFormat): string => {
     const parsed = format.parse(text);
     if (parsed === null) throw frontEnd.createInvalidValueError(name, text, format.expected);

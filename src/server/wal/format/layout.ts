@@ -36,6 +36,9 @@ export const dataDirNames = {
   headroom: 'headroom',
 } as const;
 
+/** Empty files that record how the node was protected at its latest start. */
+export const securityMarks = { secret: 'needs-secret', tls: 'needs-tls' } as const;
+
 /**
  * Returns the temporary path for a top-level file that a running node replaces regularly. `cp -r` fails
  * if a file vanishes after it has listed the directory. At the top level, it may copy the whole log in

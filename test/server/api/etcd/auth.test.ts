@@ -31,7 +31,9 @@ describe('authentication', () => {
   });
 
   test('gives a client without a token the permissions of a native client without a secret', () => {
-    const open = new FakeEtcd({ secrets: { rw: 'w', ro: '' } });
+    const closed = new FakeEtcd({ secrets: { rw: 'w', ro: '' } });
+    expect(closed.call('range', { key }).status).toBe('user name is empty');
+    const open = new FakeEtcd({ secrets: { rw: 'w', ro: '', allowsAnonymousReads: true } });
     expect(open.call('range', { key }).status).toBe('ok');
     expect(open.call('put', { key }).status).toBe('user name is empty');
     const { fake } = createWithApp();

@@ -16,7 +16,10 @@ function getAccessLevel(rw: string, ro: string, given: string): 'write' | 'read'
 
 test('derives anonymous permissions from the configured secrets', () => {
   expect(getAccessLevel('', '', '')).toBe('write');
-  expect(getAccessLevel('w', '', '')).toBe('read');
+  expect(getAccessLevel('w', '', '')).toBe('none');
+  const secrets = { rw: 'w', ro: '', allowsAnonymousReads: true };
+  const deps = { secrets, node: new FakeNode(), clock: new FakeClock() };
+  expect(new Authenticator(deps).anonymousAccess).toBe('read');
   expect(getAccessLevel('w', 'r', '')).toBe('none');
   // The daemon rejects this configuration at startup. This class behaves like the original doozerd.
   expect(getAccessLevel('', 'r', '')).toBe('write');
@@ -87,7 +90,7 @@ test('throttles guesses per address, across connections, without affecting other
     authenticate('w', '10.0.0.9'),
     'a correct guess must be indistinguishable from a wrong one',
   ).toBe('throttled');
-  expect(authenticate('', '10.0.0.9'), 'an empty secret is not a guess').toBe('accepted');
+  expect(authenticate('', '10.0.0.9'), 'an empty secret is not a guess').toBe('rejected');
   expect(authenticate('w', '10.0.0.8')).toBe('accepted');
   clock.pass(limits.wrongSecretMsMax);
   expect(authenticate('w', '10.0.0.9')).toBe('accepted');

@@ -139,7 +139,7 @@ test('ends the waits of a revoked secret and rejects its further requests', () =
 });
 
 test('revokes anonymous access once the first account exists', () => {
-  const conversation = new NativeConversation({ rw: 'w' });
+  const conversation = new NativeConversation({ rw: 'w', anonymousRead: true });
   conversation.node.found();
   conversation.node.set('/x', '1');
   conversation.ask(request('watch', { glob: '/**', from: 1000 }));
@@ -337,7 +337,9 @@ test('takes no file for an account in data that predates accounts', () => {
   conversation.node.found({}, 2);
   conversation.node.set('/ctl/access/app', accessFile({}, 'app.one'));
   const { node } = conversation;
-  expect(new NativeConversation({ rw: 'w', node }).ask(get('/x'))).toMatch(/^9 value/);
+  expect(new NativeConversation({ rw: 'w', anonymousRead: true, node }).ask(get('/x'))).toMatch(
+    /^9 value/,
+  );
   expect(() => new NativeConversation({ rw: 'w', node, secret: 'app.one' })).toThrow(
     'permission denied',
   );

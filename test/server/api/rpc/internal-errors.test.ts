@@ -52,7 +52,11 @@ describe('the native protocol', () => {
   );
 
   it('ends the watch whose permission check throws during apply', ({ onTestFinished }) => {
-    const conversation = new NativeConversation({ rethrows: false, rw: 'secret' });
+    const conversation = new NativeConversation({
+      rethrows: false,
+      rw: 'secret',
+      anonymousRead: true,
+    });
     conversation.ask(request('watch', { glob: '/**' }));
     const spy = vi.spyOn(Scope.prototype, 'mayRead').mockImplementationOnce(boom);
     onTestFinished(() => spy.mockRestore());
@@ -62,7 +66,11 @@ describe('the native protocol', () => {
   });
 
   it('fails a read of a future revision if filtering it throws', ({ onTestFinished }) => {
-    const conversation = new NativeConversation({ rethrows: false, rw: 'secret' });
+    const conversation = new NativeConversation({
+      rethrows: false,
+      rw: 'secret',
+      anonymousRead: true,
+    });
     conversation.ask(request('get', { path: '/a', rev: conversation.node.view().revision + 1 }));
     const spy = vi.spyOn(ScopedViews.prototype, 'filter').mockImplementationOnce(boom);
     onTestFinished(() => spy.mockRestore());

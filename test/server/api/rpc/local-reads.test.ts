@@ -29,7 +29,7 @@ test.for([
   request('watch', { glob: '/a', from: 1, credits: 1 }),
 ])('a $kind of the past waits for the permissions, and is then checked again', (past) => {
   const answers = [false, true].map((hasAccount) => {
-    const conversation = createNative({ rw: 'secret' });
+    const conversation = createNative({ rw: 'secret', anonymousRead: true });
     const { clock, node } = conversation;
     node.found();
     expect(conversation.ask(past)).toBe('nothing');

@@ -47,6 +47,8 @@ export type EtcdEndpoint = {
   /** If false, the port serves only metrics and probes, and asks for no secret. */
   readonly servesApi: boolean;
   readonly metricsNeedCertificate: boolean;
+  /** True if a port for metrics omits the names of directories for clients without a certificate. */
+  readonly hidesNames?: boolean;
 };
 
 export type EtcdPortDeps = {
@@ -199,6 +201,7 @@ export class EtcdPort {
       then(server.anonymousPermissions);
     else if (metricsNeedCertificate) sendText(response, 403, `${certificateRequired}\n`);
     else if (servesApi) authenticateMetricsRequest(this.#deps, request, response, then);
+    else if (this.#deps.hidesNames) then(server.credentialVerifier.deniedPermissions);
     else then(server.anonymousPermissions);
   };
 

@@ -4,7 +4,6 @@ import {
   decodeUtf8,
   limits,
   must,
-  noBytes,
   utf8,
 } from '../../../../base/index.ts';
 import { compileGlob } from '../../../../core/paths/index.ts';
@@ -94,6 +93,8 @@ export class Authenticator {
   readonly #previousSecrets: readonly PreviousSecret[];
   /** The permissions of a client that presents no secret. */
   readonly anonymousPermissions: ClientPermissions;
+  /** Permissions that grant nothing. */
+  readonly deniedPermissions: ClientPermissions;
   readonly users: EtcdUsers;
 
   constructor(deps: AuthenticatorDeps) {
@@ -130,7 +131,7 @@ export class Authenticator {
     ];
     // Anonymous permissions depend on which secrets are set, and are revoked once the first client
     // account exists.
-    const reads = constantTimeEqual(this.#readOnlySecret, noBytes) ? all : emptyScope;
+    const reads = secrets.allowsAnonymousReads ? all : emptyScope;
     const scope = rw === '' || secrets.isPeerOnly ? null : reads;
     let isLogged = this.#readWriteSecret.length > 0;
     const anonymous = createPermissions(node, '', scope, () => {
@@ -142,6 +143,7 @@ export class Authenticator {
       return isRevoked;
     });
     const denied = createDeniedPermissions(node, '', 'a secret, or USER:PASSWORD of an etcd user');
+    this.deniedPermissions = denied;
     this.anonymousPermissions = new AuthDependentPermissions(
       node,
       ({ tokenKey }) => (tokenKey === null ? anonymous : denied),

@@ -13,6 +13,8 @@ export type Secrets = {
    */
   readonly oldRw?: string;
   readonly oldRo?: string;
+  /** True if clients without a secret may read, until the first account exists. */
+  readonly allowsAnonymousReads?: boolean;
   /** True if `rw` is the peer secret, which leaves anonymous clients unrestricted until etcd's authentication is enabled. */
   readonly isPeerOnly?: boolean;
   /** True if peers need no secret either, until etcd's authentication is enabled. */

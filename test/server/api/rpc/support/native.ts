@@ -150,7 +150,7 @@ export const inSession = (session: number, seq: number, ackedBelow = 1) => ({
 });
 
 const optionNames = splitNames(
-  'rw ro oldRw oldRo secret limits host node clock logger address audit rethrows',
+  'rw ro oldRw oldRo anonymousRead secret limits host node clock logger address audit rethrows',
 );
 
 /** A native session on a fake node that records its replies. */
@@ -168,6 +168,7 @@ export class NativeConversation {
       ro?: string;
       oldRw?: string;
       oldRo?: string;
+      anonymousRead?: boolean;
       secret?: string;
       limits?: Partial<ServerLimits>;
       host?: Host;
@@ -188,7 +189,7 @@ export class NativeConversation {
       clock: this.clock,
       random: systemRandom(),
       logger: options.logger ?? silentLogger,
-      secrets: { rw: '', ro: '', ...options },
+      secrets: { rw: '', ro: '', ...options, allowsAnonymousReads: options.anonymousRead },
       sha256,
       auditedGlobs: options.audit,
       shouldRethrow: options.rethrows ?? true,
