@@ -91,7 +91,7 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
     const { status, stderr } = await scratch.doozer(uri, ['put', '/intruder', 'x']);
     expect(status !== 0, 'a client without TLS or without the secret cannot write');
     reporter.log(`a client gets: ${stderr.trim().split('\n')[0]}`);
-    await restart(2, args);
+    await restart(2, [...args, '--insecure']);
     await until(`a member to be refused with "${refusal}"`, restartMs, () =>
       nodes[2].output.split('"stopped"').at(-1)?.includes(refusal) ? true : null,
     );
