@@ -52,18 +52,17 @@ export async function makeMistakes(
   await run(`config set ${path} banner /missing --dry-run`, 1, '3 of 3 programs reject it');
   await run(
     `config set ${path} maintenence true ${all}`,
-    0,
+    1,
     'no program reads maintenence through its schema; did you mean maintenance?',
   );
   await run(`config apply /config/billing.yml ${all}`, 1, `did you mean ${path}?`, 'workers: 1\n');
   await run(`config set ${path} workers 8`, 0, 'in use by 3 of 3 programs');
   await run(`config rollback ${path} --to ${withoutWorkers}`, 1, '3 of 3 programs reject it');
   await run(`config rollback ${path} --to ${withFour}`, 0, 'in use by 3 of 3 programs');
-  await run(`undo ${path} --to ${withoutWorkers} --yes`, 0, 'warning: the change is made, but');
+  await run(`undo ${path} --to ${withoutWorkers} --yes`, 1, '3 of 3 programs reject it');
 
   for (const [i, service] of services.entries()) {
-    // ArkType passes the misspelt setting on, so its value changes once more.
-    const expected = libraries[i] === 'arktype' ? '4,4,8,4' : '4,8,4';
+    const expected = '4,8,4';
     const used = Array.from(
       service.output.matchAll(/^using (\d+)$/gm),
       ([, count]) => count,

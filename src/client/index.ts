@@ -32,7 +32,6 @@ export type {
 } from './data/transaction.ts';
 export { count, create, del, get, put, when } from './data/transaction.ts';
 export { TreeDeletion, type TreeDeletionDeps } from './data/tree-deletion.ts';
-export { type ChangeSize, findUndoObstacle, leasedFilesCaveat } from './data/undoable.ts';
 export type { Updater } from './data/update.ts';
 export type { ClientEvents, ClientListener } from './events.ts';
 export type { Lease, LeaseOptions, Releasable } from './leases/lease.ts';

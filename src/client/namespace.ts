@@ -348,13 +348,9 @@ export class Namespace {
    * deleted in several steps, and files that are written meanwhile are kept. Files below `/ctl` are
    * never deleted. `timeoutMs` applies to each request.
    *
-   * An empty variable may have produced a path that ends in a slash, `/` in a namespace whose prefix
-   * does, or the whole tree without a `guard`. For those, a warning has the command that undoes the
-   * deletion.
-   *
-   * @throws ERR_BAD_PATH if an empty variable may have produced the path, as with a trailing slash,
-   * and the deletion could not be undone. The errors of `walk` and `transact`, with an unknown effect
-   * if some files were deleted.
+   * @throws ERR_BAD_PATH if an empty variable may have produced the path: it ends in a slash, is `/` in
+   * a namespace whose prefix does, or is the whole tree without a `guard`. The errors of `walk` and
+   * `transact`, with an unknown effect if some files were deleted.
    */
   async deleteTree(path: string, options: DeleteTreeOptions = {}): Promise<number> {
     const captured = captureOptions(options, deleteTreeRules);

@@ -65,16 +65,41 @@ it.each([
 
 it.each([
   ['watch /a --per-transaction', '--per-transaction needs a program'],
-  ['watch /a --initial', '--initial needs a program'],
   ['watch /a --debounce 1s', '--debounce needs a program'],
   ['watch /a --debounce 1d -- reload', '"1d" for --debounce: expected a duration from 1 ms to 1 h'],
 ])('rejects "%s"', async (line, message) => {
   expect((await run(line)).errors).toContain(message);
 });
 
-it('warns that a directory itself never changes', async () => {
+it.each(['wait', 'watch'])('%s rejects what can never change', async (command) => {
   await client().set('/dir/a', '');
-  await withEnoughTime(250, async (ms) => {
-    expect((await run(`wait /dir --timeout ${ms}ms`)).errors).toContain("did you mean '/dir/**'?");
-  });
+  for (const [glob, advice] of [
+    ['/dir', "did you mean '/dir/**'?"],
+    ['dir/a', 'did you mean "/dir/a"?'],
+  ])
+    expect(await run(`${command} ${glob}`)).toMatchObject({
+      status: 2,
+      errors: expect.stringContaining(advice),
+    });
+});
+
+it('gives the initial run the value of a file', async () => {
+  await client().set('/flags/cart', 'on');
+  const { started, stopDuring } = startWatch('/flags/cart');
+  expect((await started(0)).env.DOOZER_WATCH_VALUE).toBe('on');
+  expect(await stopDuring(0)).toEqual(['initial /flags/cart']);
+});
+
+it('prints the existing files once with --initial, and then the changes', async () => {
+  const first = await client().set('/listed/a', '1');
+  await client().set('/listed/b', '2');
+  const used = terminal();
+  const watching = run('watch /listed/* --initial', used);
+  await until(() => used.output.includes('/listed/b'), 'the existing files');
+  await client().delete('/listed/a');
+  await until(() => used.output.includes('del'), 'the deletion');
+  used.pressCtrlC();
+  expect((await watching).output).toBe(
+    `/listed/a ${first} set 1\n1\n/listed/b ${first + 1} set 1\n2\n/listed/a ${first + 2} del 0\n\n`,
+  );
 });

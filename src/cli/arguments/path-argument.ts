@@ -1,7 +1,7 @@
 import { ClusterError, trimBlanks, truncateForMessage } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import type { CommandContext } from '../subcommand.ts';
+import { CliError } from '../output/cli-error.ts';
 
 /**
  * Guesses the intended path by removing the whitespace, quotes and slashes that scripts and editors
@@ -22,44 +22,17 @@ export function checkPathArgument(text: string): string {
   throw new ClusterError('ERR_BAD_PATH', line);
 }
 
-/**
- * Returns true for an absolute path. Other paths are not queried, because the client library would
- * emit a warning.
- */
-export const isAbsolutePath = (text: string): boolean => text.startsWith('/');
-
 /** Returns a hint for a "not found" message if the path lacks its leading slash. */
 export const slashHint = (text: string): string =>
   text === '' || /^[/*?]/.test(text) ? '' : `: ${missingSlashHint(text)}`;
 
-/** Warns about a path or glob without a leading slash, which the original doozer accepts. */
-export function warnIfRelative(
-  { printNotice }: Pick<CommandContext, 'printNotice'>,
-  text: string,
-): void {
-  const hint = slashHint(text);
-  if (hint !== '') printNotice(`doozer: "${truncateForMessage(text)}" cannot match a file${hint}`);
+/** @throws ERR_BAD_PATH for a glob that cannot match, because it lacks its leading slash. */
+export function checkGlobArgument(text: string): void {
+  if (!/^[*?]/.test(text)) checkPathArgument(text);
 }
 
-/**
- * Warns about an invalid path, such as "/a\r" in a script with CRLF line endings, for which the
- * command prints nothing.
- */
-export function warnIfInvalidPath(
-  context: Pick<CommandContext, 'printNotice'>,
-  text: string,
-): void {
-  if (!isAbsolutePath(text)) return warnIfRelative(context, text);
-  if (parsePath(text) !== null) return;
-  const hint = invalidPathHint(text);
-  context.printNotice(
-    `doozer: ${JSON.stringify(truncateForMessage(text))} cannot match a file; ${hint}`,
-  );
-}
-
-/** Warns that a watch of `text` sees nothing if it is a directory, because only files change. */
-export async function warnIfDirectory(
-  { printNotice }: Pick<CommandContext, 'printNotice'>,
+/** @throws CliError if `text` is a directory, whose watch would see nothing because only files change. */
+export async function rejectDirectory(
   client: Pick<Client, 'stat'>,
   text: string,
   signal: AbortSignal,
@@ -70,8 +43,8 @@ export async function warnIfDirectory(
   const found = await client.stat(text, { local: true, signal }).catch(() => null);
   if (found?.kind !== 'directory') return;
   const directory = truncateForMessage(text);
-  printNotice(
-    `doozer: "${directory}" is a directory, and only files change; did you mean '${directory}/**'?`,
+  throw new CliError(
+    `Error: "${directory}" is a directory, and only files change; did you mean '${directory}/**'?`,
   );
 }
 

@@ -16,7 +16,7 @@ import { withErrorPath } from '../output/errors.ts';
 import { bytesField, type Json, jsonLine } from '../output/output.ts';
 import { type BackupAction, readBackup } from './action.ts';
 import type { ExportedFile } from './exported-files.ts';
-import { parseRestorePoint, warnIfAmbiguousRevision } from './restore-point.ts';
+import { parseRestorePoint, rejectAmbiguousRevision } from './restore-point.ts';
 
 export const get: BackupAction = {
   argumentNames: ['store', 'glob'],
@@ -26,7 +26,7 @@ export const get: BackupAction = {
       throw invalidInput(`invalid path or glob "${text}": expected one such as /config/**`);
     const { flags, isJson, printNotice, terminal } = context;
     const target = parseRestorePoint(flags.at, printNotice, invalidInput);
-    warnIfAmbiguousRevision(text, flags.at, printNotice);
+    rejectAmbiguousRevision(text, flags.at);
     const restored = await readBackup(context, url, flags.c, target);
     const { state, values, wallMs } = restored;
     const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
@@ -69,7 +69,7 @@ export const put: BackupAction = {
     const { parseExportedFiles } = await import('./exported-files.ts');
     const files = parseExportedFiles(input);
     if (files.length === 0)
-      context.printNotice('doozer: warning: standard input lists no files, so nothing was written');
+      throw invalidInput('standard input lists no files, so nothing was written');
     const client = await context.connect();
     let isComplete = true;
     for (let at = 0; at < files.length; at += concurrentPutsMax) {

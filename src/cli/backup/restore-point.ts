@@ -1,7 +1,7 @@
 // Parses the times and revisions of `--at` and `--to`, and reports the progress of reading a backup.
 import { isInEtcd } from '../../core/paths/index.ts';
 import type { RestoreTarget } from '../../server/backup/index.ts';
-import type { CliError } from '../output/cli-error.ts';
+import { CliError } from '../output/cli-error.ts';
 import { parseTimeOption } from '../times/time-option.ts';
 
 export type PastPoint = Exclude<RestoreTarget, { readonly kind: 'newest' }>;
@@ -20,11 +20,11 @@ function parseRevisionPoint(text: string): Exclude<PastPoint, { readonly kind: '
 export const isBareRevision = (text: string): boolean => /^[0-9]+$/.test(text.trim());
 
 /** A user of etcd keys probably has the number from etcdctl or kubectl. */
-export function warnIfAmbiguousRevision(path: string, at: string | null, report: Reporter): void {
+export function rejectAmbiguousRevision(path: string, at: string | null): void {
   if (at === null || !isBareRevision(at) || !isInEtcd(path.replace(/[*?].*/s, ''))) return;
   const number = at.trim();
-  report(
-    `doozer: warning: reading ${number} as a revision of doozer, not of etcd; write --at etcd:${number} or --at doozer:${number}`,
+  throw new CliError(
+    `Error: --at ${number} is ambiguous for etcd keys; write --at etcd:${number} or --at doozer:${number}`,
   );
 }
 
@@ -42,7 +42,9 @@ export function parsePoint(
   }
   const number = text.trim();
   if (/^[12][0-9]{9}(?:[0-9]{3})?$/.test(number))
-    report(`warning: reading ${number} as a revision; for a Unix time, write ${flag} @${number}`);
+    throw createError(
+      `${flag} ${number} is ambiguous; write @${number} for a Unix time, or doozer:${number} for a revision`,
+    );
   return revision;
 }
 

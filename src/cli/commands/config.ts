@@ -108,7 +108,8 @@ export const config = defineCommand({
 
 apply, set and rollback first offer the change to the programs that follow <path>, which validate it with their own schemas.
 If one rejects it or does not respond, nothing is written. After the write, they wait until each program confirms that it
-uses it. A setting that no program reads is written, with a warning.
+uses it. A setting that no program reads is written, with a warning. A near miss of a setting or of a followed path needs
+--force.
 
 <path> can also be a directory with a file for each setting. apply then writes what "doozer import" would, in one transaction.
 
@@ -125,7 +126,7 @@ unless it is "hidden". Each program, and each line of status, is {"id", "name", 
 "revision", "verdict", "problem"}, with "unread" if it can tell which settings it does not read. get prints
 {"path", "revision", "value"}.
 
-Exit status 1 if a program objects and nothing was written, if the document or the setting does not exist, if --if-revision
+Exit status 1 if an objection or a near miss stops the change, if the document or the setting does not exist, if --if-revision
 or --min-programs fails, or if status finds a rejection. Exit status 3 if the command went ahead, but not every program has confirmed or a
 node could not be checked.`,
   examples: [

@@ -9,7 +9,7 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
 import { messageFlag } from '../arguments/shared-flags.ts';
-import { warnIfRejected } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -24,8 +24,8 @@ export const edit = defineCommand({
   help: `Opens the file at <path> in $VISUAL, $EDITOR or vi, and writes it back if you changed it. A missing file is created, and
 an existing one keeps its lease. If the value did not end with a newline, the one that the editor adds is removed.
 
-If another client writes or deletes the file meanwhile, nothing is written and the exit status is 1. After that or any
-other failure, your text remains in a local file, which the error names.
+Nothing is written, and the exit status is 1, if another client writes or deletes the file meanwhile, or if a running
+program rejects it as its configuration. After any failure, your text remains in a local file, which the error names.
 
 Prints the new revision, and on standard error the changed settings of a configuration document.
 With --json: {"path": PATH, "revision": REV}.`,
@@ -109,8 +109,12 @@ async function save(
     ifRevision: original?.revision ?? 0,
     ...(original?.lease ? { lease: original.lease } : {}),
   };
+  const putCommand = formatShellCommand(['doozer', 'put', path, `@${draftPath}`]);
+  await checkWithPrograms(context, [{ path }], () => body, {
+    remedy: `run: ${putCommand} --force`,
+  });
   const revision = await client.set(path, body, terms).catch((error: unknown) => {
-    const kept = `your text is in ${draftPath}; to write it anyway, run: ${formatShellCommand(['doozer', 'put', path, `@${draftPath}`])}`;
+    const kept = `your text is in ${draftPath}; to write it anyway, run: ${putCommand}`;
     if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') {
       const line = `Error: another client changed ${path} while you were editing it, so nothing was written; ${kept}`;
       throw new CliError(line, status.mismatch);
@@ -121,7 +125,6 @@ async function save(
   const differences = await compareDocuments(path, original?.body ?? null, body);
   for (const line of formatDifferences(differences ?? [])) printNotice(line);
   await print(`${revision}\n`, { path, revision });
-  await warnIfRejected(context, [path]);
 }
 
 async function createDraftDirectory(): Promise<string> {

@@ -1,7 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
-import { isAbsolutePath, slashHint } from '../arguments/path-argument.ts';
+import { checkPathArgument } from '../arguments/path-argument.ts';
 import { revisionFlag } from '../arguments/shared-flags.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { type Json, jsonLine } from '../output/output.ts';
@@ -71,9 +71,8 @@ async function* walkTree(
   path: string,
   revision: number,
 ): AsyncGenerator<TreeEntry> {
-  const entry = isAbsolutePath(path) ? await client.stat(path, { revision }) : null;
-  if (entry === null)
-    throw new ClusterError('ERR_NO_ENTRY', `"${path}" does not exist${slashHint(path)}`);
+  const entry = await client.stat(checkPathArgument(path), { revision });
+  if (entry === null) throw new ClusterError('ERR_NO_ENTRY', `"${path}" does not exist`);
   if (entry.kind === 'file') {
     const { by, kind, revision: last, size } = entry;
     return yield { path, kind, revision: last, size, ...writtenByField(by) };

@@ -3,7 +3,7 @@
 
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
-import { type PastPoint, parsePoint, warnIfAmbiguousRevision } from '../backup/restore-point.ts';
+import { type PastPoint, parsePoint, rejectAmbiguousRevision } from '../backup/restore-point.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
@@ -80,7 +80,7 @@ export function parseHistoryPoint(
   text: string,
   printNotice: (line: string) => void,
 ): PastPoint {
-  warnIfAmbiguousRevision(path, text, printNotice);
+  rejectAmbiguousRevision(path, text);
   const report = (line: string) => printNotice(`doozer: ${line}`);
   return parsePoint('--at', text, report, (reason) => new CliError(`Error: ${reason}`));
 }

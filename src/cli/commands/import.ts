@@ -2,15 +2,15 @@ import { limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { beginChange } from '../begin-change.ts';
-import { warnIfRejected } from '../config/programs.ts';
+import { checkHelp, checkWithPrograms } from '../config/programs.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { importFlags } from '../files/import-flags.ts';
 import { readInput } from '../files/import-input.ts';
 import {
   describeChange,
+  describeForeignItems,
   type ImportChange,
-  measureChanges,
   planImport,
   toStep,
 } from '../files/import-plan.ts';
@@ -23,7 +23,6 @@ import { isErrorResponse } from '../formats/error-response.ts';
 import { formatBody } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { maskBodies } from '../output/masked-bodies.ts';
-import { formatNames } from '../output/name-list.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import { defineCommand } from '../subcommand.ts';
 
@@ -37,8 +36,9 @@ export const importTree = defineCommand({
   flags: importFlags,
   summary: 'write the keys of a JSON, YAML, TOML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
-become directories, and so do lists, with the names 0, 1 and so on. A list replaces the previous list, but files whose
-numbers may be ids stay, with a warning. In a .env file, DB__HOST stands for DB/HOST.
+become directories, and so do lists, with the names 0, 1 and so on. A list deletes the surplus items that the history shows
+to be from an earlier import. For any other files in its directory, it needs --prune or --merge.
+In a .env file, DB__HOST stands for DB/HOST.
 The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
 its own paths.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
@@ -49,8 +49,10 @@ The whole input is checked first, and an error names the line. Only files that d
 files prints the command that undoes it.
 
 An incomplete export is rejected. On a terminal, --prune asks before it deletes most of the directory. In a script, it
-needs --yes for "/", and for a path with a trailing slash if the deletion could not be undone. It always needs --yes for
-an input that looks like a failure, such as [] or "404: Not Found". To delete everything, import {}.
+needs --yes for "/" and for a path with a trailing slash. So does an input that looks like a failure, such as [], or
+"404: Not Found" in place of all files. To delete everything, import {}.
+
+${checkHelp}
 
 Prints "added", "changed" or "deleted" and the path for each change. With --json, each line is {"path": PATH,
 "change": WORD}, and --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64", which hide
@@ -71,33 +73,24 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
     const path = parsePathArgument(given);
     rejectClusterPath(path);
     const [isDryRun, prunes] = [flags['dry-run'], flags.prune];
+    if (prunes && flags.merge)
+      throw new CliError('doozer: --prune and --merge cannot be combined', status.usage);
     const prompt = file === '-' ? terminal.findTtyPrompt?.() : undefined;
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
-    if (formatOfDocument(path) !== null)
-      printNotice(
-        `doozer: warning: this makes ${path} a directory; to store one document under that name, use "doozer config apply"`,
-      );
     const client = await context.connect();
-    const { changes, isListImport, mergedLists, replacedLists } = await planImport(
-      client,
-      path,
-      contents,
-      {
-        isDryRun,
-        prunes,
-      },
-    );
-    if (mergedLists.length > 0) {
-      printNotice(
-        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, but the numbers there may be ids rather than the items of an earlier list; only --prune deletes the other files there`,
+    if (formatOfDocument(path) !== null && !flags.force && (await client.stat(path)) === null)
+      throw new CliError(
+        `Error: this would make ${path} a directory; nothing was written. To store one document under that name, use "doozer config apply"; for a directory, add --force`,
       );
-    }
-    if (replacedLists.length > 0) {
-      printNotice(
-        `doozer: the input has a list for ${formatNames(replacedLists)}, which holds an earlier list; it replaces those items, even without --prune`,
+    const { changes, foreignItems, isListImport } = await planImport(client, path, contents, {
+      isDryRun,
+      deletes: prunes ? 'all' : flags.merge ? 'none' : 'imported',
+    });
+    if (foreignItems.length > 0)
+      throw new CliError(
+        `Error: ${describeForeignItems(foreignItems)}; nothing was written. To keep them, add --merge; to delete them and every other file in ${path} that the input lacks, add --prune`,
       );
-    }
     const steps = changes.map(toStep);
     const pathsOf = (word: string): string[] =>
       changes.filter((change) => describeChange(change) === word).map((change) => change.path);
@@ -110,15 +103,14 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
     const kept = contents.files.size - addedPaths.length;
     const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
     const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);
-    if (suspicion !== null) {
+    if (suspicion !== null && !flags.yes) {
       const lost = overwrittenPaths.length + deletedPaths.length;
-      if (lost > 0 && !isDryRun && !flags.yes) {
-        throw new CliError(
-          `Error: the input ${suspicion}; nothing was written. To delete or overwrite ${formatFileCount(lost)} anyway, add --yes`,
-        );
-      }
-      printNotice(`doozer: warning: the input ${suspicion}`);
+      const goal = lost === 0 ? 'import it' : `delete or overwrite ${formatFileCount(lost)}`;
+      throw new CliError(
+        `Error: the input ${suspicion}; nothing was written. To ${goal} anyway, add --yes`,
+      );
     }
+    await checkWithPrograms(context, changes, ({ body }) => body);
     if (isDryRun) {
       await writeBuffered(terminal, formatDiff(changes, isJson));
       if (!(await isAtomic(steps))) printNotice(`doozer: warning: the import ${notAtomicReason}`);
@@ -127,7 +119,6 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
     }
     if (deletedPaths.length > 0) {
       const question = `Delete ${deletedPaths.length} of ${formatFileCount(deletedPaths.length + kept)} at ${path}`;
-      await guard?.requireUndo(async () => measureChanges(changes));
       await guard?.confirm(question, deletedPaths.length > kept);
     }
     await withUndo(context, { addedPaths, deletedPaths, overwrittenPaths }, async (repeatUndo) => {
@@ -136,10 +127,6 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
       if (terminal.isOutputTty && changes.length > screenLines) repeatUndo();
     });
     printNotice(`doozer: imported: ${summary}`);
-    await warnIfRejected(
-      context,
-      changes.map((change) => change.path),
-    );
   },
 });
 

@@ -3,8 +3,8 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
 import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { leaseFlag, messageFlag } from '../arguments/shared-flags.ts';
-import { warnIfRejected } from '../config/programs.ts';
+import { forceFlag, leaseFlag, messageFlag } from '../arguments/shared-flags.ts';
+import { checkHelp, checkWithPrograms } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
@@ -33,6 +33,7 @@ export const put = defineCommand({
         'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
     },
     leaseFlag,
+    { ...forceFlag, description: 'write even if a running program rejects the value' },
     messageFlag,
   ],
   summary: 'write a file',
@@ -41,6 +42,8 @@ file, and "-" or no value reads standard input. Write "@@" for a value that star
 that starts with "-" and is not a number. A value can have up to 1 MiB.
 
 Without a value, empty input is rejected, because a shell variable was probably unset. To write an empty file, pass ''.
+
+${checkHelp}
 
 Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit status 1 if a condition is not met.`,
   examples: [
@@ -57,6 +60,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
     const ttlMs = ttl === null ? null : parseLeaseLength(ttl, '--ttl');
     const body = await readValue(context, value, valueBytesMaxAt(path));
     const ifRevision = isAbsent ? 0 : expected;
+    await checkWithPrograms(context, [{ path }], () => body);
     const client = await context.connect();
     const revision = await client.set(path, body, {
       ...(ifRevision !== null && { ifRevision }),
@@ -64,7 +68,6 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
       ...(ttlMs !== null && { ttlMs }),
     });
     await context.print(`${revision}\n`, { path, revision });
-    await warnIfRejected(context, [path]);
   },
 });
 

@@ -5,11 +5,10 @@ import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts'
 import type { Flag } from '../arguments/flags.ts';
 import { parseWholeFlag } from '../arguments/numbers.ts';
 import {
-  isAbsolutePath,
+  parseFileArgument,
   parsePathArgument,
   parsePrefixArgument,
   slashHint,
-  warnIfInvalidPath,
 } from '../arguments/path-argument.ts';
 import { prefixFlag } from '../arguments/shared-flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
@@ -86,7 +85,8 @@ export const get = defineCommand({
   usage: '<path>...',
   flags: getFlags,
   summary: 'print files, or all files with a prefix, ignoring missing ones',
-  help: `Prints the body of the file at <path>, byte for byte, and nothing else. A missing file prints nothing.
+  help: `Prints the body of the file at <path>, byte for byte, and nothing else. A missing file prints nothing, but an invalid path is
+an error.
 
 With several paths, prints the bodies in order without separators, all as of one revision. The command stops at the
 first path that cannot be read, and names it in the error.
@@ -103,7 +103,7 @@ ${byHelp}`,
       await writeBuffered(terminal, formatPrefixes(context, paths.map(parsePrefixArgument)));
       return;
     }
-    for (const path of paths) warnIfInvalidPath(context, path);
+    for (const path of paths) if (path !== '/') parseFileArgument(path);
     for await (const [path, file] of readFiles(context, paths)) {
       if (file === null) await warnIfEtcdKey(context, path);
       const plain = file && (flags['keys-only'] ? `${path}\n` : file.body);
@@ -122,9 +122,7 @@ async function* readFiles(
   const client = await connect();
   const revision = flags.rev || (paths.length === 1 ? null : await client.revision());
   for (const path of paths) {
-    const read = isAbsolutePath(path)
-      ? client.get(path, revision === null ? {} : { revision })
-      : Promise.resolve(null);
+    const read = client.get(path, revision === null ? {} : { revision });
     const file = await read.catch((error: unknown) => {
       throw paths.length === 1 ? error : withErrorPath(path, error);
     });
@@ -180,7 +178,7 @@ ${byHelp}`,
   run: async (context, [path = '']) => {
     const { connect, print, terminal } = context;
     const client = await connect();
-    const entry = isAbsolutePath(path) ? await client.stat(path) : null;
+    const entry = path.startsWith('/') ? await client.stat(path) : null;
     if (entry === null) {
       const advice = (await adviseOnMissingPath(context, path)) || slashHint(path);
       throw new CliError(`No such file or directory: ${path}${advice}`);

@@ -1,9 +1,8 @@
 import { limits } from '../../base/index.ts';
-import type { ChangeSize } from '../../client/index.ts';
 import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { messageFlag } from '../arguments/shared-flags.ts';
-import { warnIfRejected } from '../config/programs.ts';
+import { checkHelp, checkWithPrograms } from '../config/programs.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
@@ -29,13 +28,14 @@ export const rm = defineCommand({
       name: 'force',
       aliases: ['f'],
       valuePlaceholder: null,
-      description: 'ignore missing paths, and never ask for confirmation',
+      description:
+        'ignore missing paths and the objections of programs, and never ask for confirmation',
     },
     {
       name: 'yes',
       aliases: ['y'],
       valuePlaceholder: null,
-      description: 'like --force, and also confirm a directory with a trailing slash',
+      description: 'like --force, and also confirm "/" or a trailing slash',
     },
     {
       name: 'if-revision',
@@ -49,10 +49,11 @@ export const rm = defineCommand({
   help: `Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force is given.
 
 A directory needs --recursive, which asks for confirmation on a terminal and prints the command that undoes the deletion.
-An empty variable may produce "/" or a trailing slash. In a script, "/" therefore needs --force, and a trailing slash causes
-a warning, or needs --yes if the deletion could not be undone. Up to
+An empty variable may produce "/" or a trailing slash, so these need that confirmation or --yes, even with --force. Up to
 ${limits.transactionOperationsMax} files of a directory are deleted atomically, and more in several steps. Files that are written during the deletion
 are kept and listed on standard error, and the exit status is 1. --recursive never deletes files in /ctl.
+
+${checkHelp} --recursive checks nothing.
 
 With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for each path.`,
   examples: ['doozer rm /config/colour', 'doozer rm -r /config/old'],
@@ -63,9 +64,16 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
       throw new CliError('doozer: --if-revision takes one file, and no --recursive', status.usage);
     }
     if (isRecursive) for (const path of paths) rejectClusterPath(path);
-    const guards = isRecursive ? given.map((text) => new DeletionGuard(context, text)) : [];
-    await requireUndo(context, paths, guards);
     const isForced = context.isForced || context.flags.yes;
+    // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
+    const options = isForced ? { prompt: null } : {};
+    const guards = isRecursive
+      ? given.map((text) => new DeletionGuard(context, text, options))
+      : [];
+    if (!isRecursive && !isForced) {
+      const deletions = paths.map((path) => ({ path }));
+      await checkWithPrograms(context, deletions, () => null);
+    }
     let worst: number = status.done;
     let hasDeleted = false;
     for (const [index, path] of paths.entries()) {
@@ -82,35 +90,9 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
         context.printNotice(await describeMissingPath(context, path));
       worst = Math.max(worst, result ?? (isForced ? status.done : status.not));
     }
-    if (hasDeleted) await warnIfRejected(context, paths);
     return worst;
   },
 });
-
-/** Checks all paths before the first deletion. Their files must fit into the history together. */
-async function requireUndo(
-  { connect }: CommandContext,
-  paths: readonly string[],
-  guards: readonly DeletionGuard[],
-): Promise<void> {
-  const measure = async (): Promise<ChangeSize> => {
-    const size = { files: 0, bytes: 0 };
-    for (const path of paths) {
-      const [total] = await (await connect()).admin.usage(path, 0);
-      size.files += total?.files ?? 0;
-      size.bytes += total?.bytes ?? 0;
-    }
-    return size;
-  };
-  let measured: Promise<ChangeSize> | undefined;
-  for (const [index, guard] of guards.entries()) {
-    if (!guard.needsUndo || (await (await connect()).stat(paths[index] ?? '')) === null) continue;
-    await guard.requireUndo(() => {
-      measured ??= measure();
-      return measured;
-    });
-  }
-}
 
 /** Resolves with the exit status, or `null` if the path does not exist. */
 async function removeFile(

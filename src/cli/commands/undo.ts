@@ -10,8 +10,8 @@ export const undo = defineCommand({
   help: `Undoes changes to the files at and below each <path>, which may also be a glob. The rest of the cluster is not affected.
 
 With --to, restores the files that were deleted since then, reverts those that were overwritten, and deletes those that
-were created. The old state comes from the history, or else from the backup. For etcd keys, write a revision as
-etcd:REVISION or doozer:REVISION, because the two are counted separately.
+were created. If that deletes most of the files, it needs --force. The old state comes from the history, or else from the
+backup. For etcd keys, write a revision as etcd:REVISION or doozer:REVISION, because the two are counted separately.
 
 Without --to, lists the recent changes: the command that made each, its --message, and whether it is undone. For clients
 that do not name their changes, such as etcd's, the list guesses from their pauses. --change undoes one change, and skips the
@@ -20,11 +20,10 @@ and address; repeat it to step further back. After a web edit or a forced undo, 
 
 The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
 "doozer run", and files with a lease, such as locks. It prints the commands that finish an interrupted undo and that reverse
-it. Exit status 1: another client wrote some files meanwhile, nothing could be undone with --change or --deleted, or
-Kubernetes deleted restored objects again.
+it. Exit status 1: the plan was refused, it skipped a file that it should have restored, or Kubernetes deleted restored
+objects again.
 
-The plan hides likely secrets. If a program rejects the result as its configuration, the command only warns;
-"doozer config rollback" writes nothing in that case.
+The plan hides likely secrets. If a running program rejects the result as its configuration, the undo needs --force.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64", with any secrets.

@@ -1,5 +1,5 @@
 import { durationText, signalAfter } from '../arguments/durations.ts';
-import { warnIfDirectory, warnIfRelative } from '../arguments/path-argument.ts';
+import { checkGlobArgument, rejectDirectory } from '../arguments/path-argument.ts';
 import { revisionFlag, timeoutFlag } from '../arguments/shared-flags.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError } from '../output/cli-error.ts';
@@ -22,7 +22,7 @@ ${reconnectHelp}
 ${globAndRecordHelp}`,
   run: async (context, [glob = '']) => {
     const { connect, printNotice, print, revision, terminal, timeoutMs } = context;
-    warnIfRelative({ printNotice }, glob);
+    checkGlobArgument(glob);
     // The timeout includes connecting, because the user expects it to bound the whole command.
     const deadline = timeoutMs > 0 ? signalAfter(timeoutMs) : null;
     const signal = deadline ?? terminal.interrupted;
@@ -31,7 +31,7 @@ ${globAndRecordHelp}`,
       const client = await connect(signal);
       const from = revision ?? (await client.revision({ signal }));
       isWatched = true;
-      await warnIfDirectory({ printNotice }, client, glob, signal);
+      await rejectDirectory(client, glob, signal);
       await warnIfEtcdKey(context, glob);
       const wait = () => client.wait(glob, from, { signal });
       const event = await withReachabilityReports({ client, printNotice }, wait);

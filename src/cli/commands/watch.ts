@@ -4,15 +4,15 @@ import { parsePath } from '../../core/paths/index.ts';
 import { type DurationRule, getDurationFlag } from '../arguments/durations.ts';
 import type { Flag } from '../arguments/flags.ts';
 import {
+  checkGlobArgument,
   parsePrefixArgument,
-  warnIfDirectory,
-  warnIfRelative,
+  rejectDirectory,
 } from '../arguments/path-argument.ts';
 import { prefixFlag, revisionFlag } from '../arguments/shared-flags.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { toText } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
+import { type Change, formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
 import { type ChildProgram, statusOfSignal } from '../process/child.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
@@ -31,7 +31,7 @@ const flagTable = [
   {
     name: 'initial',
     valuePlaceholder: null,
-    description: 'also run the program once at the start',
+    description: 'first print the existing files, or run the program once',
   },
   {
     name: 'per-transaction',
@@ -62,9 +62,12 @@ With --revision, starts at that revision, which may be anywhere in the retained 
 revision has been compacted, which can also happen while no node is reachable. Standard error then shows the last
 revision printed and the oldest one available. Read the current state again, and watch from there.
 
+With --initial, first prints a set record for each existing file.
+
 With a program, runs it once for each later change instead of printing a record: one at a time, in order, and also after
 a run has failed. A signal is passed to the running program and ends the watch, and a second signal kills the program.
-The path of a directory then stands for all files below it.
+The path of a directory then stands for all files below it. --initial adds one run at the start, which gets the path and
+the value if <glob> is one existing file.
 
 With --per-transaction, the program runs only for the last change of each transaction or import. With --debounce, it
 runs only for the last change of a burst, which never ends within a transaction. While changes continue, it runs after every ${burstDelaysMax}
@@ -72,7 +75,7 @@ times the duration. Changes during a run, including that of --initial, cause a l
 
 The program's environment contains:
   DOOZER_WATCH_PATH      the path of the file
-  DOOZER_WATCH_EVENT     set or del, or initial for the run of --initial, which has no file
+  DOOZER_WATCH_EVENT     set or del, or initial for the run of --initial
   DOOZER_WATCH_REVISION  the revision of the change
   DOOZER_WATCH_VALUE     the new body, if it is text of at most 64 KiB
   DOOZER_URI             the cluster
@@ -90,27 +93,32 @@ ${globAndRecordHelp}`,
       throw new CliError(line, status.usage);
     }
     const hasProgram = program.length > 0;
-    const { debounceMs, isInitial, isPerTransaction } = parseProgramFlags(flags, hasProgram);
+    const { debounceMs, isPerTransaction } = parseProgramFlags(flags, hasProgram);
     const glob = flags.prefix ? `${parsePrefixArgument(given)}**` : given;
-    warnIfRelative({ printNotice }, glob);
+    checkGlobArgument(glob);
     const client = await connect();
     const signal = terminal.interrupted;
     // The change at the current revision has already happened. Only the plain form repeats it.
-    const from = revision ?? (await client.revision()) + (flags.prefix || hasProgram ? 1 : 0);
-    if (!hasProgram) await warnIfDirectory(context, client, glob, signal);
+    const isPlain = !flags.prefix && !flags.initial && !hasProgram;
+    const from = revision ?? (await client.revision()) + (isPlain ? 0 : 1);
+    if (!hasProgram) await rejectDirectory(client, glob, signal);
     await warnIfEtcdKey(context, glob);
     let last: number | null = null;
     try {
       return await withReachabilityReports({ client, printNotice }, async () => {
         if (!hasProgram) {
+          for await (const file of flags.initial ? listExisting(client, glob, from - 1) : [])
+            await print(formatRecord(file), recordJson(file));
           for await (const event of client.watch(glob, { from, signal })) {
             await print(formatRecord(event), recordJson(event));
             last = event.revision;
           }
           return status.interrupted;
         }
-        if (isInitial) {
-          const initial = { kind: 'initial', revision: Math.max(0, from - 1) } as const;
+        if (flags.initial) {
+          let initial: InitialRun = { kind: 'initial', revision: from - 1 };
+          for await (const file of parsePath(glob) ? listExisting(client, glob, from - 1) : [])
+            initial = { ...file, ...initial };
           const exit = await runForChange(context, program, initial);
           if (exit !== null) return exit;
         }
@@ -140,22 +148,30 @@ function parseProgramFlags(
   hasProgram: boolean,
 ): {
   readonly debounceMs: number | null;
-  readonly isInitial: boolean;
   readonly isPerTransaction: boolean;
 } {
-  const isInitial = flags.initial;
   const isDebounced = flags.debounce !== null;
   const isPerTransaction = isDebounced || flags['per-transaction'];
-  if (!hasProgram && (isInitial || isPerTransaction)) {
-    const name = isInitial ? 'initial' : isDebounced ? 'debounce' : 'per-transaction';
+  if (!hasProgram && isPerTransaction) {
+    const name = isDebounced ? 'debounce' : 'per-transaction';
     const line = `doozer: --${name} needs a program: doozer watch GLOB -- PROGRAM`;
     throw new CliError(line, status.usage);
   }
   return {
     debounceMs: getDurationFlag(flags, 'debounce', debounceRule),
-    isInitial,
     isPerTransaction,
   };
+}
+
+/** Yields the write of each file that `glob` matched at `revision`. */
+async function* listExisting(
+  client: Client,
+  glob: string,
+  revision: number,
+): AsyncGenerator<Change> {
+  if (revision === 0) return;
+  for await (const { body, by = null, path, revision: written } of client.walk(glob, { revision }))
+    yield { kind: 'set', body, by, path, revision: written };
 }
 
 /**
@@ -179,10 +195,11 @@ async function* watchFiles(
 
 // Runs the program of `doozer watch GLOB -- PROGRAM`.
 
-type Change = Pick<Event, 'body' | 'kind' | 'path' | 'revision'>;
-
-/** The run of `--initial`, which has no file. */
-type InitialRun = { readonly kind: 'initial'; readonly revision: number };
+/** The run of `--initial`. It has a path and a body only for one existing file. */
+type InitialRun = Partial<Pick<Change, 'body' | 'path'>> & {
+  readonly kind: 'initial';
+  readonly revision: number;
+};
 
 /**
  * Runs `program` once, and waits until it exits. Resolves with `null` to continue watching, or with
@@ -193,9 +210,8 @@ async function runForChange(
   program: readonly string[],
   cause: Change | InitialRun,
 ): Promise<number | null> {
-  const { kind, revision } = cause;
-  const path = cause.kind === 'initial' ? undefined : cause.path;
-  const hasValue = cause.kind === 'set' && cause.body.length <= limits.watchVariableBytesMax;
+  const { body, kind, path, revision } = cause;
+  const hasValue = kind !== 'delete' && body && body.length <= limits.watchVariableBytesMax;
   const env = {
     DOOZER_URI: uri,
     ...(bootUri !== '' && { DOOZER_BOOT_URI: bootUri }),
@@ -203,7 +219,7 @@ async function runForChange(
     DOOZER_WATCH_PATH: path,
     DOOZER_WATCH_EVENT: kind === 'delete' ? 'del' : kind,
     DOOZER_WATCH_REVISION: String(revision),
-    DOOZER_WATCH_VALUE: (hasValue ? toText(cause.body) : null) ?? undefined,
+    DOOZER_WATCH_VALUE: (hasValue ? toText(body) : null) ?? undefined,
   };
   const received: TerminatingSignal[] = [];
   let child: ChildProgram | null = null;

@@ -1,12 +1,13 @@
 // Commands that write one file.
 
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, formatShellCommand, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseRevisionArgument } from '../arguments/numbers.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { leaseFlag, messageFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
+import { isClusterPath } from '../files/listing.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type CommandContext, defineCommand, type Subcommand } from '../subcommand.ts';
@@ -35,8 +36,8 @@ export const set = defineCommand({
 With <rev> 0 the file must not exist; -1 matches any revision. Fails with REV_MISMATCH and exit status 1 if the file
 has changed since <rev>.
 
-An empty body is rejected, with status 2, if the cluster has not reached <rev>: that number was probably meant as the body.
-If an empty body replaces a value and <rev> is not that file's revision, a warning goes to standard error.
+Empty input is rejected, because the command before it may have failed, or <rev> may be meant as the body. It is accepted
+below /ctl, and if <rev> is 0 or exactly the file's revision.
 A body of more than 1 MiB is rejected before anything is sent.
 
 With --lease, the file is deleted when that lease ends.
@@ -46,35 +47,35 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
 
 /** Writes standard input to the file at `path`. */
 async function write(
-  { connect, flags: { lease }, printNotice, print, terminal }: CommandContext<[typeof leaseFlag]>,
+  { connect, flags: { lease }, print, terminal }: CommandContext<[typeof leaseFlag]>,
   path: string,
   guard: number,
 ): Promise<undefined> {
   checkPathArgument(path);
   const client = await connect();
   const body = await terminal.readInput(valueBytesMaxAt(path));
-  const warning = body.length === 0 ? await checkEmptyBody(client, path, guard) : null;
+  if (body.length === 0) await checkEmptyBody(client, path, guard);
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });
-  if (warning !== null) printNotice(warning);
   await print(`${revision}\n`, { path, revision });
 }
 
 /**
- * Catches `doozer set /port 8080` without input, where the value is taken as the revision. Returns
- * a warning if the write would erase a value that the caller has not read.
+ * Catches a failed command in a pipe, and `doozer set /port 8080` without input, where the value is taken as
+ * the revision.
  *
- * @throws CliError if `guard` cannot be a revision that the caller has seen.
+ * @throws CliError unless `guard` shows that the caller has read the file.
  */
-async function checkEmptyBody(client: Client, path: string, guard: number): Promise<string | null> {
-  if (guard === 0) return null;
-  const [current, file] = await Promise.all([client.revision(), statIfAllowed(client, path)]);
-  if (guard > current) {
-    throw new CliError(
-      `Error: standard input is empty and the cluster is only at revision ${current}, so nothing was written; to store ${guard} as the value, run: doozer put ${path} ${guard}`,
-    );
-  }
-  if (file?.kind !== 'file' || file.size === 0 || file.revision === guard) return null;
-  return `doozer: warning: standard input was empty, so ${path} is now empty; "doozer history --at ${file.revision} ${path}" prints its previous value`;
+async function checkEmptyBody(client: Client, path: string, guard: number): Promise<void> {
+  if (guard === 0 || isClusterPath(path)) return;
+  const file = await statIfAllowed(client, path);
+  const revision = file?.kind === 'file' ? file.revision : 0;
+  if (guard === revision) return;
+  const formatPut = (value: string): string => formatShellCommand(['doozer', 'put', path, value]);
+  const valueAdvice = guard === -1 ? '' : `to store ${guard}, run: ${formatPut(String(guard))}; `;
+  const line = `Error: standard input is empty, so nothing was written; ${valueAdvice}for an empty file, run: ${formatPut('')}`;
+  throw guard !== -1 && guard < revision
+    ? new CliError(`${line} (REV_MISMATCH)`, status.mismatch)
+    : new CliError(line);
 }
 
 /**
@@ -113,7 +114,8 @@ newer. Up to ${limits.transactionOperationsMax} files are deleted atomically, an
 are kept and listed on standard error, and the exit status is 1.
 
 --prefix deletes every file whose path starts with <path>, so /app also selects /apple. It asks for confirmation on a
-terminal. In a script, only the prefix "/" needs --yes. Both options print the command that undoes the deletion.
+terminal. In a script, a prefix that ends in a slash needs --yes, because an empty variable may have produced it. Both
+options print the command that undoes the deletion.
 
 With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
@@ -144,13 +146,14 @@ export const touch = defineCommand({
   argumentNames: ['path'],
   flags: [messageFlag],
   summary: 'give a file a new revision',
-  help: `Rewrites the file at <path> with its current body, which notifies its watchers. A missing file is created empty.
-Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`,
+  help: `Rewrites the file at <path> with its current body and lease, which notifies its watchers. A missing file is created
+empty. Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`,
   run: async ({ connect }, [path = '']) => {
     checkPathArgument(path);
     const client = await connect();
     const file = await client.get(path);
-    await client.set(path, file?.body ?? new Uint8Array(0), file?.revision ?? 0);
+    const terms = file?.lease ? { lease: file.lease } : {};
+    await client.set(path, file?.body ?? new Uint8Array(0), file?.revision ?? 0, terms);
   },
 });
 

@@ -39,6 +39,10 @@ export type ConfigChange = {
   readonly revision: number;
   readonly differences: readonly Difference[];
   readonly warnings: readonly string[];
+  /** Signs of a typing error. They stop the change, unless a program can tell which settings it reads. */
+  readonly doubts?: readonly string[] | undefined;
+  /** True for a rollback, whose names are not typed. */
+  readonly isEarlierState?: boolean;
   /** Resolves with the new revision. It is `null` if all is stored already. @throws ERR_REV_MISMATCH */
   readonly write: (() => Promise<number>) | null;
 };
@@ -70,8 +74,10 @@ export async function makeChange(
     const shortage = findShortage(context, offered);
     if (shortage !== null) {
       await printChange(context, outcome, offered);
-      context.printNotice(`not written: ${shortage}${formatFindings(offered)}`);
-      await suggestFollowedPath(context, path, offered);
+      const near = await suggestFollowedPath(context, path, offered);
+      context.printNotice(
+        `not written: ${shortage}${formatFindings(offered)}${near === null ? '' : `\n  ${near}`}`,
+      );
       return status.not;
     }
     const isOverridden =
@@ -81,7 +87,12 @@ export async function makeChange(
       const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
       return objection === null ? exitStatus : status.not;
     }
-    if (objection !== null) return refuse(context, outcome, objection, offered);
+    if (objection !== null) {
+      const flag = hasRejection(offered) ? '--force' : '--ignore-silent';
+      return refuse(context, outcome, offered, objection, flag);
+    }
+    const mistake = context.isForced ? null : await findMistake(context, outcome, offered);
+    if (mistake !== null) return refuse(context, outcome, offered, mistake, '--force');
     if (context.flags['dry-run']) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
@@ -122,15 +133,24 @@ const listUnreadWarnings = (
       .map(({ previous, setting }) => ({ setting, isNew: previous === null })),
   );
 
-/** Drops the warning about a new setting if the one about an unread setting will make its suggestion. */
-function dropRepeatedWarnings(outcome: Outcome, result: ConfigSurvey): Outcome {
-  const { change, path } = outcome;
-  const later = listUnreadWarnings(path, change, result);
-  const warnings = change.warnings.filter((warning) => {
-    const suggestion = /; did you mean .*/.exec(warning)?.[0];
-    return suggestion === undefined || !later.some((line) => line.endsWith(suggestion));
-  });
-  return { ...outcome, change: { ...change, warnings } };
+/** Returns why a change that no program rejects is probably mistyped, or `null`. */
+async function findMistake(
+  context: CommandContext,
+  { change: { differences, doubts = [], isEarlierState }, path }: Outcome,
+  { programs, unchecked }: ConfigSurvey,
+): Promise<string | null> {
+  if (isEarlierState) return null;
+  const near = await suggestFollowedPath(context, path, { programs, unchecked });
+  if (near !== null) return `no program follows ${path}; ${near}`;
+  if (programs.every(({ unread }) => unread === undefined)) return doubts[0] ?? null;
+  const misspelt = programs.map((program) => ({
+    ...program,
+    unread: program.unread?.filter(({ similar }) => similar !== null),
+  }));
+  const added = differences
+    .filter(({ previous }) => previous === null)
+    .map(({ setting }) => ({ setting, isNew: false }));
+  return describeUnread({ programs: misspelt, unchecked }, path, added).join('\n  ') || null;
 }
 
 /** Prints the warnings and the changed settings or, with --json, the whole result. */
@@ -158,13 +178,13 @@ async function printChange(
 async function refuse(
   context: CommandContext,
   outcome: Outcome,
-  objection: string,
   offered: ConfigSurvey,
+  reason: string,
+  flag: string,
 ): Promise<number> {
   await printChange(context, outcome, offered);
-  const flag = hasRejection(offered) ? '--force' : '--ignore-silent';
   context.printNotice(
-    `not written: ${objection}${formatFindings(offered)}\nTo write it anyway, add ${flag}`,
+    `not written: ${reason}${formatFindings(offered)}\nTo write it anyway, add ${flag}`,
   );
   return status.not;
 }
@@ -177,7 +197,7 @@ async function reportDryRun(
   outcome: Outcome,
   offered: ConfigSurvey,
 ): Promise<number> {
-  await printChange(context, dropRepeatedWarnings(outcome, offered), offered);
+  await printChange(context, outcome, offered);
   context.printNotice(
     `doozer: dry run, so nothing was written: ${summariseDifferences(outcome.change.differences)}`,
   );
@@ -194,7 +214,7 @@ async function reportUse(
   result: Confirmation,
 ): Promise<number> {
   const { isWritten, path, revision } = outcome;
-  await printChange(context, dropRepeatedWarnings(outcome, result), result);
+  await printChange(context, outcome, result);
   if (!isWritten) context.printNotice(`doozer: ${path} is unchanged`);
   const isSuperseded = result.programs.some(
     (program) => program.verdict === 'accepts' && program.revision > revision,
@@ -215,6 +235,5 @@ async function conclude(
   if (!context.isJson) await context.terminal.write(`${line}${formatFindings(result)}\n`);
   for (const warning of listUnreadWarnings(path, change, result))
     context.printNotice(`doozer: warning: ${warning}`);
-  await suggestFollowedPath(context, path, result);
   return isUnanimous(result) ? status.done : status.unconfirmed;
 }

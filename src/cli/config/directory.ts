@@ -11,7 +11,12 @@ import {
 } from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
 import { beginChange } from '../begin-change.ts';
-import { type ImportChange, planImport, toStep } from '../files/import-plan.ts';
+import {
+  describeForeignItems,
+  type ImportChange,
+  planImport,
+  toStep,
+} from '../files/import-plan.ts';
 import { directoryPrefix, rejectClusterPath } from '../files/listing.ts';
 import { isAtomic } from '../files/steps.ts';
 import type { DocumentContents } from '../formats/collector.ts';
@@ -102,7 +107,7 @@ export async function toConfigChange(
   context: ConfigContext,
   directory: string,
   changes: readonly FileChange[],
-  warnings: readonly string[],
+  doubts: readonly string[] = [],
 ): Promise<ConfigChange> {
   for (const name of ['if-revision', 'type'] as const) {
     if (context.flags[name] !== null)
@@ -131,7 +136,8 @@ export async function toConfigChange(
       toSettings(directory, before, false),
       toSettings(directory, changes, false),
     ),
-    warnings: [...warnings, ...describeBlanks(changes)],
+    warnings: describeBlanks(changes),
+    doubts,
     write: changes.length === 0 ? null : async () => (await client.transact({ ifTrue })).revision,
   };
 }
@@ -144,13 +150,11 @@ function listChanges(
   const fileByPath = new Map(existing.map((file) => [file.path, file]));
   const changes = Array.from(new Set([...fileByPath.keys(), ...wanted.keys()]), (path) => {
     const { body: previousBody = null, lease = 0, revision = 0 } = fileByPath.get(path) ?? {};
-    const previousBytes = previousBody?.length ?? 0;
     return {
       path,
       body: wanted.get(path) ?? null,
       existingRevision: revision,
       previousBody,
-      previousBytes,
       lease,
     };
   });
@@ -214,7 +218,7 @@ export function setInDirectory(
     // Without brackets the number may be an id, which must not change.
     const isItem = typeof last === 'number' && parts.at(-1)?.kind === 'index';
     const changes = isItem ? removeItem(files, parent, last) : listChanges(existing, new Map());
-    return toConfigChange(context, directory, changes, []);
+    return toConfigChange(context, directory, changes);
   });
 }
 
@@ -258,15 +262,14 @@ export function applyToDirectory(
     throw new CliError(`Error: the input ${contents.likelyMistake}; nothing was written`);
   return makeChange(context, directory, async () => {
     const client = await context.connect();
-    const plan = await planImport(client, directory, contents, { isDryRun: true, prunes: false });
+    const deletes = context.isForced ? 'surplus' : 'imported';
+    const plan = await planImport(client, directory, contents, { isDryRun: true, deletes });
+    if (plan.foreignItems.length > 0)
+      throw new CliError(
+        `Error: ${describeForeignItems(plan.foreignItems)}; nothing was written. To delete them, add --force; to keep them, use "doozer import --merge"`,
+      );
     beginChange(client, { ...context.purpose, isListImport: plan.isListImport });
-    const warnings =
-      plan.mergedLists.length === 0
-        ? []
-        : [
-            `the numbered files in ${formatNames(plan.mergedLists)} may not be an earlier list, so the surplus ones stay`,
-          ];
-    return toConfigChange(context, directory, plan.changes, warnings);
+    return toConfigChange(context, directory, plan.changes);
   });
 }
 

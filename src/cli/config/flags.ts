@@ -6,7 +6,7 @@ import type { CommandContext } from '../subcommand.ts';
 // biome-ignore format: one table row per line.
 export const configFlags = [
   { name: 'dry-run', valuePlaceholder: null, description: 'apply, set, rollback: print the changed settings and check them with the programs, but write nothing' },
-  { ...forceFlag, description: 'apply, set, rollback: write even if a program rejects the change or does not respond' },
+  { ...forceFlag, description: 'apply, set, rollback: write even if a program rejects the change or does not respond, or if the change looks like a mistake' },
   { name: 'ignore-silent', valuePlaceholder: null, description: 'apply, set, rollback: write even if a program does not respond, provided that none rejects the change' },
   { name: 'min-programs', valuePlaceholder: 'count', description: 'fail, and write nothing, unless at least this many programs follow <path> and respond', parse: parseWholeFlag },
   { name: 'to', valuePlaceholder: 'when', description: 'rollback: the state to return to: a revision, "10 minutes ago" or "2026-12-01 10:00"', shownDefault: 'the previous version' },

@@ -1,6 +1,14 @@
 // Checks a change with the programs that follow its files, before and after it is written.
+
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, formatCount, limits, suggestName } from '../../base/index.ts';
+import {
+  ClusterError,
+  formatCount,
+  limits,
+  suggestName,
+  TransactionSplitter,
+} from '../../base/index.ts';
+import { formatOfDocument } from '../../core/documents/index.ts';
 import { baseName, type Path, parentPath } from '../../core/paths/index.ts';
 import {
   type ConfigProgram,
@@ -11,6 +19,7 @@ import {
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ConfigContext } from './flags.ts';
 
@@ -117,32 +126,33 @@ export function formatShare({
   return `${acceptingCount} of ${formatCount(programs.length + gone.length, noun)}`;
 }
 
-/** Advice is not worth a long wait. A node that is down adds up to 2.5 s to it. */
-const adviceWaitMs = 500;
-const adviceTimeoutMs = 4000;
+/** A node that is down adds up to 2.5 s to the wait for the programs. */
+const surveyMarginMs = 3500;
 
 /** Returns the programs that a query concerns, or none if it fails. */
-async function surveyForAdvice(context: CommandContext, query: ConfigQuery): Promise<ConfigSurvey> {
+async function listPrograms(
+  context: CommandContext,
+  query: ConfigQuery,
+): Promise<readonly ConfigProgram[]> {
   const { admin } = await context.connect();
   try {
-    const { programs } = await admin.surveyConfig(query, { timeoutMs: adviceTimeoutMs });
-    return { programs, unchecked: [] };
+    return (await admin.surveyConfig(query, { timeoutMs: query.waitMs + surveyMarginMs })).programs;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    return { programs: [], unchecked: [] };
+    return [];
   }
 }
 
-/** If `result` has no program, names a followed path in the same directory that `path` may be a mistake for. */
+/** If `result` has no program, suggests a followed path in the same directory that `path` may be a mistake for. */
 export async function suggestFollowedPath(
   context: CommandContext,
   path: string,
   result: ConfigSurvey,
-): Promise<void> {
+): Promise<string | null> {
   const parent = parentPath(path as Path);
-  if (result.programs.length > 0 || parent === null) return;
+  if (result.programs.length > 0 || parent === null) return null;
   // The list includes the programs that have no time to respond.
-  const { programs } = await surveyForAdvice(context, toStatusQuery([parent], 0, 1));
+  const programs = await listPrograms(context, toStatusQuery([parent], 0, 1));
   const toStem = (one: string): string =>
     baseName(one as Path)
       .replace(/(?<=.)\.[^.]*$/, '')
@@ -155,45 +165,53 @@ export async function suggestFollowedPath(
     siblings.map((one) => toStem(one.path)),
   );
   const near = siblings.find((one) => toStem(one.path) === stem)?.path;
-  if (near === undefined) return;
+  if (near === undefined) return null;
+  // An existing app2.yaml beside app1.yaml belongs to another program, which is not running.
+  if (stem !== toStem(path) && (await (await context.connect()).stat(path)) !== null) return null;
   const followers = formatPrograms(siblings.filter((one) => one.path === near));
-  context.printNotice(`doozer: warning: did you mean ${near}? It is followed by ${followers}`);
+  return `did you mean ${near}? It is followed by ${followers}`;
 }
 
-/** On a terminal, warns if a program rejects the configuration that includes the files just written. */
-export async function warnIfRejected(
+export const checkHelp = `A configuration document is first checked by the running programs that follow it, as with "doozer config", and so is any
+other file on a terminal. If one rejects the change, it needs --force, and the exit status is 1.`;
+
+type OfferedFile = ConfigQuery['files'][number];
+
+/**
+ * Offers a change to the programs that follow its documents. With `checksOthers`, it also offers the other files,
+ * if they fit into one offer, since those of a directory are valid only together.
+ *
+ * @throws CliError if a program rejects the change, unless it is forced.
+ */
+export async function checkWithPrograms<File extends { readonly path: string }>(
   context: CommandContext,
-  paths: readonly string[],
+  files: readonly File[],
+  readBody: (file: File) => Promise<OfferedFile['body']> | OfferedFile['body'],
+  { remedy = 'add --force', checksOthers = context.terminal.isOutputTty === true } = {},
 ): Promise<void> {
-  if (context.terminal.isOutputTty === true)
-    await warnOfObjection(context, paths, '"doozer config set"');
-}
-
-/** Warns if a program rejects the files just written, or does not respond. `checked` is the better command. */
-export async function warnOfObjection(
-  context: CommandContext,
-  paths: readonly string[],
-  checked: string,
-): Promise<void> {
-  if (paths.length === 0) return;
-  const { floor } = await context.connect();
-  const queried =
-    paths.length <= limits.transactionOperationsMax ? paths : [findCommonDirectory(paths)];
-  const result = await surveyForAdvice(context, toStatusQuery(queried, floor, adviceWaitMs));
-  const objection = findObjection(result);
-  if (objection === null) return;
-  const advice = hasRejection(result)
-    ? ` and may fail at the next start; ${checked} checks before it writes`
-    : '; "doozer config status" waits longer';
-  context.printNotice(
-    `doozer: warning: the change is made, but ${objection}${advice}${formatFindings(result)}`,
-  );
-}
-
-function findCommonDirectory([first = '/', ...others]: readonly string[]): string {
-  let common: string | null = parentPath(first as Path);
-  for (const path of others)
-    while (common !== null && common !== '/' && !path.startsWith(`${common}/`))
-      common = parentPath(common as Path);
-  return common ?? '/';
+  if (context.isForced) return;
+  const isWhole = checksOthers && files.length <= limits.transactionOperationsMax;
+  const offer = async (offered: readonly OfferedFile[]): Promise<void> => {
+    if (offered.length === 0) return;
+    const { floor: revision } = await context.connect();
+    const query = { files: offered, isOffer: true, revision, waitMs: limits.configSurveyMs };
+    const result = { programs: await listPrograms(context, query), unchecked: [] };
+    if (!hasRejection(result)) return;
+    throw new CliError(
+      `not written: ${findObjection(result)}${formatFindings(result)}\nTo write it anyway, ${remedy}`,
+      status.not,
+    );
+  };
+  const splitter = new TransactionSplitter<OfferedFile>();
+  const others: OfferedFile[] = [];
+  for (const file of files) {
+    const isDocument = formatOfDocument(file.path) !== null;
+    if (!isDocument && !isWhole) continue;
+    const offered = { path: file.path, body: await readBody(file) };
+    const share = { operationCount: 1, bytes: file.path.length + (offered.body?.length ?? 0) };
+    if (isDocument) await offer(splitter.add(offered, share));
+    else others.push(offered);
+  }
+  await offer(splitter.takeBatch());
+  await offer(others);
 }

@@ -7,6 +7,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
+import { rejectMassDeletion } from '../undo/checks.ts';
 import { undoFlags } from '../undo/flags.ts';
 import { CommandPlan } from '../undo/plan.ts';
 import { parseToRequest, type UndoRequest } from '../undo/request.ts';
@@ -14,7 +15,6 @@ import { beginUndo } from '../undo/run.ts';
 import { parseSelection } from '../undo/selection.ts';
 import { fillPlan } from '../undo/sources.ts';
 import { checkArguments } from '../undo/unmatched-arguments.ts';
-import { describeMassDeletion } from '../undo/warnings.ts';
 import { type ConfigChange, makeChange } from './change.ts';
 import { toConfigChange } from './directory.ts';
 import type { ConfigContext } from './flags.ts';
@@ -51,9 +51,10 @@ export async function rollBack(
         );
       if (target.format === null) await checkDirectoryPlan(context, given, request, plan);
       await beginUndo(undo, request, revision, plan);
-      return await (target.format === null
+      const change = await (target.format === null
         ? planDirectory(context, path, plan)
         : planDocument(context, target, plan, revision));
+      return { ...change, isEarlierState: true };
     } finally {
       await plan.bodies.close();
     }
@@ -92,11 +93,7 @@ async function checkDirectoryPlan(
     throw new CliError(
       `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was written. Name one configuration, without the slash`,
     );
-  const loss = await describeMassDeletion(context, request, plan);
-  if (loss === null) return;
-  if (!context.isForced)
-    throw new CliError(`not written: ${loss}\nTo write it anyway, add --force`, status.not);
-  context.printNotice(`doozer: warning: ${loss}`);
+  await rejectMassDeletion(context, request, plan);
 }
 
 async function planDocument(
@@ -138,8 +135,7 @@ async function planDirectory(
       body: past && (await plan.bodies.read(past.body)),
       existingRevision: current?.revision ?? 0,
       previousBody,
-      previousBytes: previousBody?.length ?? 0,
     });
   }
-  return toConfigChange(context, directory, changes, []);
+  return toConfigChange(context, directory, changes);
 }

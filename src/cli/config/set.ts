@@ -9,6 +9,7 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { ConfigChange } from './change.ts';
 import { setInDirectory } from './directory.ts';
 import { type Edit, EditError, editDocument } from './edit/edit-document.ts';
 import { encodeEdit } from './encoding.ts';
@@ -25,7 +26,7 @@ import {
 import { requireValid, updateDocument } from './stored-document.ts';
 import { type DocumentName, findTarget } from './target.ts';
 
-type PlannedEdit = { readonly edit: Edit; readonly warnings: readonly string[] };
+type PlannedEdit = Pick<ConfigChange, 'doubts' | 'warnings'> & { readonly edit: Edit };
 
 export async function setSetting(
   context: ConfigContext,
@@ -65,7 +66,7 @@ export async function setSetting(
         `Error: ${path} has no setting ${setting}; did you mean ${spelling}?`,
         status.not,
       );
-    const { edit, warnings }: PlannedEdit =
+    const { doubts, edit, warnings }: PlannedEdit =
       text === null
         ? { edit: { kind: 'remove', keys: found.keys }, warnings: [] }
         : await planSet(name, found, text, type, argument === '-');
@@ -86,6 +87,7 @@ export async function setSetting(
     return {
       body: encodeEdit(body, edited),
       document: await parse(edited),
+      doubts,
       warnings: isRespelt
         ? [
             `${setting} names the unquoted key ${spelling}; to have both, quote it in the document`,
@@ -110,13 +112,14 @@ async function planSet(
   const model = findModel(found) ?? (isFromInput || isSecret ? text : undefined);
   const value = await parseNewValue(text, type, model, format);
   const setting = formatSettingName(keys);
-  const warnings = describeNewSetting(found, keys);
+  const doubts = describeNewSetting(found, keys);
+  const warnings: string[] = [];
   const [expected, actual] = [describeType(model), describeType(value.value)];
-  if (type === null && model !== undefined && expected !== actual)
-    warnings.push(`${setting} becomes ${actual} instead of ${expected}`);
+  if (type === null && model !== undefined && model !== null && expected !== actual)
+    doubts.push(`${setting} would become ${actual} instead of ${expected}`);
   if (type === null && typeof model === 'string' && isLikelyJson(text, model))
     warnings.push(`${setting} stays a string; to store the value as JSON, add --type json`);
-  return { edit: { kind: 'set', keys, ...value }, warnings };
+  return { edit: { kind: 'set', keys, ...value }, doubts, warnings };
 }
 
 /** A string may itself be the result of a mistake, as after `workers four`, and its repair is not one. */

@@ -187,8 +187,8 @@ export const noSuchSetting = (path: string, setting: string, found: FoundSetting
     status.not,
   );
 
-/** Returns a warning if the new setting at `keys` may be a typing error. */
+/** Returns a doubt if the new setting at `keys` may be a typing error. Quotes show that it is meant. */
 export function describeNewSetting(found: FoundSetting, keys: readonly SettingKey[]): string[] {
-  const suggestion = suggestSetting(found);
+  const suggestion = found.missing[0]?.kind === 'bare' ? suggestSetting(found) : '';
   return suggestion === '' ? [] : [`${formatSettingName(keys)} is a new setting${suggestion}`];
 }

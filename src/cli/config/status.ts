@@ -57,7 +57,8 @@ export async function showStatus(
   }
   for (const { node, reason } of result.unchecked)
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
-  await suggestFollowedPath(context, path, result);
+  const near = await suggestFollowedPath(context, path, result);
+  if (near !== null) context.printNotice(`doozer: ${near}`);
   for (const followed of new Set(programs.map((one) => one.path))) {
     // The survey lacks the programs that follow other parts of a directory above `path`.
     if (!directoryPrefix(followed).startsWith(directoryPrefix(path))) continue;

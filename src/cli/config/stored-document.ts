@@ -55,10 +55,9 @@ export function requireValid(
   );
 }
 
-export type NextVersion = {
+export type NextVersion = Pick<ConfigChange, 'doubts' | 'warnings'> & {
   readonly body: Uint8Array;
   readonly document: object;
-  readonly warnings: readonly string[];
 };
 
 type CreateVersion = (stored: StoredDocument | null) => NextVersion | Promise<NextVersion>;
@@ -87,7 +86,7 @@ export async function planDocumentUpdate(
       status.mismatch,
     );
   }
-  const { body, document, warnings } = await create(stored);
+  const { body, document, doubts, warnings } = await create(stored);
   const previous =
     stored === null || stored.document instanceof DocumentError ? null : stored.document;
   // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
@@ -102,6 +101,7 @@ export async function planDocumentUpdate(
     revision,
     differences: listDifferences(path, previous, document),
     warnings,
+    doubts,
     write: isSame ? null : async () => (await context.connect()).set(path, body, terms),
   };
 }

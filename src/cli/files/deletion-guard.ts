@@ -2,38 +2,34 @@
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
 
 import { formatShellCommand } from '../../base/index.ts';
-import { type ChangeSize, findUndoObstacle, leasedFilesCaveat } from '../../client/index.ts';
 import { readFlags } from '../arguments/flags.ts';
-import { forceFlag, yesFlag } from '../arguments/shared-flags.ts';
+import { yesFlag } from '../arguments/shared-flags.ts';
 import { askYesOrNo } from '../ask.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 
 type DeletionGuardOptions = {
-  /** A prefix normally ends with a slash, because `/app` also selects `/apple`. */
+  /** A prefix needs its trailing slash, because `/app` also selects `/apple`. */
   readonly isPrefix?: boolean;
-  /** Replaces `terminal.prompt`. */
-  readonly prompt?: Terminal['prompt'];
+  /** Replaces `terminal.prompt`. With `null`, nobody is asked. */
+  readonly prompt?: Terminal['prompt'] | null;
   /** True if a script must pass --yes for any path. */
   readonly needsConfirmation?: boolean;
 };
 
 export class DeletionGuard {
-  readonly #context: CommandContext;
   readonly #prompt: Terminal['prompt'];
-  /** A path with a trailing slash that the user has not confirmed and cannot be asked about. */
-  readonly #doubtfulPath: string | null;
   /** True if the deletion must not run without confirmation. */
   readonly #isRisky: boolean;
-  /** True if --yes or --force has answered all questions. */
+  /** True if --yes has answered all questions. */
   readonly isConfirmed: boolean;
 
   /**
    * `given` is the path as it was typed.
    *
-   * @throws CliError for a path that ends in two slashes, and for the root unless the user has
-   * confirmed it or can be asked.
+   * @throws CliError for a path that ends in two slashes. Also for the root or a trailing slash, unless the
+   * user has confirmed it or can be asked.
    */
   constructor(
     context: CommandContext,
@@ -44,51 +40,20 @@ export class DeletionGuard {
       needsConfirmation = false,
     }: DeletionGuardOptions = {},
   ) {
-    const { force: isForced, yes } = readFlags([forceFlag, yesFlag], context.flags);
-    const isRoot = given === '/';
-    const endsInEmptyName = !isRoot && !isPrefix && given.endsWith('/');
-    // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
-    this.isConfirmed = yes || (isForced && !endsInEmptyName);
-    this.#prompt = isForced ? undefined : prompt;
-    this.#context = context;
-    this.#doubtfulPath = endsInEmptyName && !this.isConfirmed && !this.#prompt ? given : null;
-    this.#isRisky = isRoot || (endsInEmptyName && this.#prompt !== undefined) || needsConfirmation;
-    if (given.endsWith('//')) {
-      const intended = formatShellCommand([given.replace(/\/+$/, isPrefix ? '/' : '')]);
-      throw new CliError(
-        `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, write ${intended}`,
-      );
-    }
-    if (isRoot && !this.isConfirmed && !this.#prompt) {
-      throw new CliError(
-        'Error: "/" selects every file of the cluster, including the etcd keys, as when a variable is not set; nothing was changed. If you mean that, add --yes',
-      );
-    }
-  }
-
-  /** True if `requireUndo` has anything to check. */
-  get needsUndo(): boolean {
-    return this.#doubtfulPath !== null;
-  }
-
-  /**
-   * Warns about a path that an empty variable may have produced, unless the user confirms it.
-   *
-   * @throws CliError if the change to such a path could not be undone.
-   */
-  async requireUndo(measure: () => Promise<ChangeSize>): Promise<void> {
-    const given = this.#doubtfulPath;
-    if (given === null) return;
-    const { connect, printNotice } = this.#context;
-    const suspicion = `"${given}" ends in an empty name, as when a variable is not set`;
-    const remedy = `If you mean all of it, write ${formatShellCommand([given.slice(0, -1)])}`;
-    const obstacle = await findUndoObstacle(await (await connect()).admin.health(), measure);
-    if (obstacle !== null) {
-      throw new CliError(
-        `Error: ${suspicion}, and the deletion could not be undone: ${obstacle}; nothing was changed. ${remedy}`,
-      );
-    }
-    printNotice(`doozer: warning: ${suspicion}; ${leasedFilesCaveat}. ${remedy}`);
+    this.isConfirmed = readFlags([yesFlag], context.flags).yes;
+    this.#prompt = prompt ?? undefined;
+    this.#isRisky = given.endsWith('/') || needsConfirmation;
+    const isUnconfirmed = given.endsWith('/') && !this.isConfirmed && !prompt;
+    if (!isUnconfirmed && !given.endsWith('//')) return;
+    const intended = given.replace(/\/+$/, isPrefix ? '/' : '') || '/';
+    const problem =
+      given === '/'
+        ? 'selects every file of the cluster, including the etcd keys'
+        : 'ends in an empty name';
+    const remedy = intended === given ? 'add --yes' : `write ${formatShellCommand([intended])}`;
+    throw new CliError(
+      `Error: "${given}" ${problem}, as when a variable is not set; nothing was changed. If you mean all of it, ${remedy}`,
+    );
   }
 
   /** True if `confirm` asks or fails for the deletion of a whole directory. */

@@ -1,5 +1,5 @@
 import type { Flag } from '../arguments/flags.ts';
-import { messageFlag } from '../arguments/shared-flags.ts';
+import { forceFlag, messageFlag } from '../arguments/shared-flags.ts';
 
 export const importFlags = [
   {
@@ -41,6 +41,16 @@ export const importFlags = [
     valuePlaceholder: null,
     description:
       'delete the files below <path> that are not in the input, unless they have a lease',
+  },
+  {
+    name: 'merge',
+    valuePlaceholder: null,
+    description: 'delete nothing, not even the surplus items of a list',
+  },
+  {
+    ...forceFlag,
+    description:
+      'write even if a running program rejects the result, or if the input may be misread',
   },
   {
     name: 'yes',

@@ -41,6 +41,10 @@ export async function readInput(
     options,
   );
   for (const one of contents.files.keys()) rejectClusterPath(one);
+  if (contents.doubts.length > 0 && !context.isForced)
+    throw new CliError(
+      `Error: ${contents.doubts.join('\n  ')}\nNothing was written. To import it anyway, add --force`,
+    );
   for (const warning of contents.warnings) printNotice(`doozer: warning: ${warning}`);
   if (contents.losses.size > 0) {
     const origin = { format: contents.format, bytes, file: localFile };

@@ -1,14 +1,11 @@
-// Compares the input of `doozer import` with the cluster.
-import { ClusterError } from '../../base/index.ts';
-import type { ChangeSize, Client } from '../../client/index.ts';
-import { findBlockingFiles } from '../../core/paths/index.ts';
-import { overheadBytes } from '../../core/tree/index.ts';
+import type { Client } from '../../client/index.ts';
+import { ancestorPaths, findBlockingFiles, type Path } from '../../core/paths/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
-import { readListHistory } from './list-history.ts';
+import { formatNames } from '../output/name-list.ts';
+import { readHistory } from '../retained-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
 import { checkMemory, setChecked } from './memory-check.ts';
 import type { FileChangeStep } from './steps.ts';
-import { canMarkAsListImport, type ListHistory, StoredLists, splitPath } from './stored-lists.ts';
 
 export type ImportChange = {
   readonly path: string;
@@ -18,7 +15,6 @@ export type ImportChange = {
   readonly existingRevision: number;
   /** The existing body, which is retained only for a dry run. */
   readonly previousBody: Uint8Array | null;
-  readonly previousBytes: number;
 };
 
 export const describeChange = ({
@@ -32,49 +28,48 @@ export const toStep = ({ body, path, existingRevision }: ImportChange): FileChan
     ? { remove: { path, revision: existingRevision } }
     : { write: { path, body, revision: existingRevision } };
 
-/** Counts as `admin.usage` does, with both the old and the new value. */
-export const measureChanges = (changes: readonly ImportChange[]): ChangeSize => ({
-  files: changes.length,
-  bytes: changes.reduce(
-    (sum, { body, path, previousBytes }) =>
-      sum + overheadBytes.file + path.length + previousBytes + (body?.length ?? 0),
-    0,
-  ),
-});
-
 type ImportPlan = {
   /** In the order in which to apply them. */
   readonly changes: readonly ImportChange[];
-  /** The directories that keep numbered files which the input's list does not have. */
-  readonly mergedLists: readonly string[];
-  /** The directories that lose such files. */
-  readonly replacedLists: readonly string[];
-  /** A later import may treat the numbers that this one adds as list items. */
+  /** The surplus files of lists that no import is recorded to have written. The plan is incomplete if there are any. */
+  readonly foreignItems: readonly string[];
+  /** A later import may treat the numbered files that this one writes as list items. */
   readonly isListImport: boolean;
 };
+
+type ImportOptions = {
+  readonly isDryRun: boolean;
+  /**
+   * Which files that the input lacks are deleted: all, none, the `surplus` ones below the input's lists, or
+   * those of them that were `imported` as a list.
+   */
+  readonly deletes: 'all' | 'none' | 'surplus' | 'imported';
+};
+
+export const describeForeignItems = (paths: readonly string[]): string =>
+  `a list in the input omits ${formatNames(paths)}, and the history does not show that an import wrote them as its items`;
 
 /** The heap that applying a planned change takes, as measured on Node 20. */
 const bytesPerChange = 130;
 
-/** A list replaces the previous list, and is merged into any other directory. */
 export async function planImport(
   client: Client,
   directory: string,
   input: DocumentContents,
-  { isDryRun, prunes }: { readonly isDryRun: boolean; readonly prunes: boolean },
+  { deletes, isDryRun }: ImportOptions,
 ): Promise<ImportPlan> {
   if ((await client.stat(directory))?.kind === 'file')
     throw obstacleError(directory, 'delete it or import elsewhere');
-  const { files } = input;
+  const { files, lengthByListPath } = input;
   const writes = new Map<string, ImportChange>();
   for (const [path, body] of files) {
-    const change = { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 };
+    const change = { path, body, existingRevision: 0, previousBody: null };
     setChecked(writes, path, change);
   }
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
-  const lists = new StoredLists(input);
-  const surplusByList = new Map<string, ImportChange[]>();
+  const isInList = (path: string): boolean =>
+    ancestorPaths(path as Path).some((above) => lengthByListPath.has(above));
   for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
     checkMemory();
     const { body: stored, lease, path, revision: existingRevision } = file;
@@ -84,31 +79,13 @@ export async function planImport(
       body,
       existingRevision,
       previousBody: isDryRun ? stored : null,
-      previousBytes: stored.length,
     };
-    const list = lease === 0 && !prunes ? lists.add(path, file) : null;
     if (body === null) {
       others.add(path);
-      if (lease === 0 && prunes) deletions.set(path, change);
-      if (list === null) continue;
-      const surplus = surplusByList.get(list) ?? [];
-      surplus.push(change);
-      surplusByList.set(list, surplus);
+      if (lease === 0 && (deletes === 'all' || (deletes !== 'none' && isInList(path))))
+        deletions.set(path, change);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
     else writes.set(path, change);
-  }
-  const mergedLists: string[] = [];
-  const replacedLists: string[] = [];
-  let history: Promise<ListHistory> | undefined;
-  const readHistory = (): Promise<ListHistory> => {
-    history ??= readListHistory(client, directory, lists);
-    return history;
-  };
-  for (const [list, surplus] of surplusByList) {
-    const earlier = await lists.selectEarlierItems(list, surplus, readHistory);
-    if (earlier.length < surplus.length) mergedLists.push(list);
-    if (earlier.length > 0) replacedLists.push(list);
-    for (const change of earlier) deletions.set(change.path, change);
   }
   checkMemory((writes.size + deletions.size) * bytesPerChange);
   const obstacles = findBlockingFiles(others, new Set(writes.keys()));
@@ -116,46 +93,41 @@ export async function planImport(
     if (!deletions.has(path))
       throw obstacleError(
         path,
-        prunes ? 'it has a lease, so delete it first' : 'delete it, or add --prune',
+        deletes === 'all' ? 'it has a lease, so delete it first' : 'delete it, or add --prune',
       );
   }
   // Other deletions come last, so that an import that stops halfway has removed as little as possible.
   const deleted = (isFirst: boolean) =>
     [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
-  const addedPaths = [...files.keys()].filter((path) => writes.get(path)?.existingRevision === 0);
-  let namesByDirectory: Map<string, Set<string>> | undefined;
-  const countNames = async (parent: string): Promise<number> => {
-    if (!`${parent}/`.startsWith(directoryPrefix(directory)))
-      return (await countStoredNames(client, parent || '/')) + 1;
-    namesByDirectory ??= groupNames([...files.keys(), ...others]);
-    return namesByDirectory.get(parent)?.size ?? 0;
-  };
   return {
     changes: [...deleted(true), ...writes.values(), ...deleted(false)],
-    mergedLists,
-    replacedLists,
-    isListImport: await canMarkAsListImport(input, addedPaths, countNames),
+    foreignItems:
+      deletes === 'imported' ? await listForeignItems(client, directory, deletions) : [],
+    isListImport:
+      lengthByListPath.size > 0 &&
+      [...writes.keys()].every((path) => hasOnlyItemNumbers(path, lengthByListPath)),
   };
 }
 
-function groupNames(paths: readonly string[]): Map<string, Set<string>> {
-  const names = new Map<string, Set<string>>();
-  for (const path of paths) {
-    checkMemory();
-    for (const [directory, name] of splitPath(path))
-      names.set(directory, (names.get(directory) ?? new Set<string>()).add(name));
-  }
-  return names;
-}
+/** Returns false if a numeric name in `path` is an id, as in /customers/1001, rather than an item of a list. */
+const hasOnlyItemNumbers = (path: string, lengthByListPath: ReadonlyMap<string, number>): boolean =>
+  [...path.matchAll(/\/(\d+)(?=\/|$)/g)].every(
+    ({ 1: name, index }) => Number(name) < (lengthByListPath.get(path.slice(0, index)) ?? 0),
+  );
 
-/** Returns infinity if the client may not read the directory. */
-async function countStoredNames(client: Client, directory: string): Promise<number> {
-  try {
-    const stat = await client.stat(directory);
-    return stat?.kind === 'directory' ? stat.count : 0;
-  } catch (error) {
-    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED')
-      return Number.POSITIVE_INFINITY;
-    throw error;
+/** Returns the paths of `deletions` whose last write the history does not show as an import of lists. */
+async function listForeignItems(
+  client: Client,
+  directory: string,
+  deletions: ReadonlyMap<string, ImportChange>,
+): Promise<string[]> {
+  if (deletions.size === 0) return [];
+  const foreign = new Set(deletions.keys());
+  const glob = `${directoryPrefix(directory)}**`;
+  const { changes } = await readHistory(client, glob, null, false, { allowsGaps: true });
+  for await (const { path, revision, source } of changes) {
+    if (source?.purpose?.isListImport && deletions.get(path)?.existingRevision === revision)
+      foreign.delete(path);
   }
+  return [...foreign];
 }

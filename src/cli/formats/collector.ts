@@ -33,6 +33,8 @@ export type DocumentContents = {
   /** The directories that may only repeat the prefix of a Consul export, such as `/copy/app`. */
   readonly nestedDirectories: readonly string[];
   readonly warnings: readonly string[];
+  /** Why the files may not be what the author meant, each with its remedy. */
+  readonly doubts: readonly string[];
   /** The parts of the document that its files do not represent. */
   readonly losses: ReadonlyMap<Loss, NameSample>;
   /** Why the input looks like the result of a mistake, or `null`. Completes "the input ...". */
@@ -81,6 +83,7 @@ export class DocumentCollector implements DocumentContents {
   readonly lengthByListPath = new Map<string, number>();
   nestedDirectories: readonly string[] = [];
   readonly warnings: string[] = [];
+  readonly doubts: string[] = [];
   likelyMistake: string | null = null;
   /** The reason for each key that is not a valid name, by offset, so that all are reported at once. */
   readonly keyErrorsByOffset = new Map<number, string>();
@@ -263,9 +266,9 @@ export class DocumentCollector implements DocumentContents {
     // The heap is needed for planning the import.
     this.#offsetsByPath.clear();
     this.#offsetsByCollection.clear();
-    if (this.#duplicatesByOffset.size > 0) this.warnings.push(this.#describeDuplicates());
+    if (this.#duplicatesByOffset.size > 0) this.doubts.push(this.#describeDuplicates());
     if (this.#escapedKeys !== null) {
-      this.warnings.push(
+      this.doubts.push(
         `--escape-keys escapes these keys a second time, which changes their names: ${this.#escapedKeys.format()}; import an export without --escape-keys, and write any new key in it with =XX`,
       );
     }

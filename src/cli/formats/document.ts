@@ -113,7 +113,7 @@ export async function readDocument(
   const collector = await (given === null ? readUnnamed(source, text, read, format) : read(format));
   const ambiguous = given === null && collector.format === 'env' ? text.search(propertiesLine) : -1;
   if (ambiguous >= 0) {
-    collector.warnings.push(
+    collector.doubts.push(
       `${source} was read as .env, and line ${collector.lineAt(ambiguous)} has another value in a Java properties file; choose with --format properties or --format env`,
     );
   }
@@ -174,7 +174,7 @@ async function readUnnamed(
   }
   const differing = toml instanceof CliError ? [] : listDifferences(toml, own);
   if (differing.length > 0) {
-    own.warnings.push(
+    own.doubts.push(
       `${source} was read as ${format}, and as TOML it gives another result for ${formatNames(differing)}; choose with --format toml or --format ${format}`,
     );
   }

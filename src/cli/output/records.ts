@@ -7,19 +7,21 @@ const words = { set: 'set', delete: 'del', nop: '' } as const satisfies Record<
   string
 >;
 
+export type Change = Pick<Event, 'body' | 'by' | 'kind' | 'path' | 'revision'>;
+
 /**
  * Formats a change for `wait` and `watch`: `PATH REV WORD LEN`, a newline, the body and a newline.
  * The body may contain newlines, so readers must use LEN. WORD is empty for a nop, which leaves two
  * spaces.
  */
-export function formatRecord(event: Event): Uint8Array {
+export function formatRecord(event: Change): Uint8Array {
   const { path, revision, body } = event;
   const head = `${path} ${revision} ${words[event.kind]} ${body.length}\n`;
   return Buffer.concat([Buffer.from(head), body, Buffer.from('\n')]);
 }
 
 /** Converts a change for --json. Only a set has a body. */
-export function recordJson({ body, by, kind, path, revision }: Event): Record<string, Json> {
+export function recordJson({ body, by, kind, path, revision }: Change): Record<string, Json> {
   const what = { path, revision, event: words[kind] || 'nop' };
   return { ...what, ...(kind === 'set' && bytesField('body', body)), ...writtenByField(by) };
 }

@@ -13,6 +13,7 @@ import {
   formatOffset,
   getLocalZoneName,
   localZone,
+  minuteMs,
   openZone,
   type Zone,
 } from './zones.ts';
@@ -35,14 +36,14 @@ export function parseTime(given: string, nowMs: number): ParsedTime {
   return unixMs === null ? parseDateAndTime(text, nowMs) : { unixMs, warning: null };
 }
 
-/** Warns about a timestamp that a change of the clocks makes ambiguous. */
+/** @throws TimeError if a change of the clocks makes the timestamp ambiguous. */
 function checkTimestamp({ localFields, unixMs }: ParsedTimestamp, text: string): ParsedTime {
   if (localFields === null) return { unixMs, warning: null };
   const { instants, isSkipped } = findInstants(localFields, localZone);
   const other = instants.find((one) => Math.abs(one - unixMs) >= 60_000);
   if (other === undefined || !text.includes(':')) return { unixMs, warning: checkLocalZone() };
-  const warning = `${describeClockChange(isSkipped)}; for the other reading, write "${formatInZone(other, localZone)}"`;
-  return { unixMs, warning };
+  const readings = [unixMs, other].map((one) => `"${formatInZone(one, localZone)}"`);
+  throw ambiguityError(describeClockChange(isSkipped), readings);
 }
 
 const describeClockChange = (isSkipped: boolean): string =>
@@ -126,5 +127,8 @@ function checkZone(unixMs: number, { place, zone }: ZoneReading): string | null 
   if (place === null) return null;
   const [written, actual] = [zone(unixMs), openZone(place)(unixMs)];
   if (written === actual || written === localZone(unixMs)) return null;
-  return `using the offset ${formatOffset(written)}, although ${place} had ${formatOffset(actual)} at that time`;
+  throw ambiguityError(`${place} had the offset ${formatOffset(actual)} at that time`, [
+    `"${formatInZone(unixMs + (written - actual) * minuteMs, openZone(place))}"`,
+    `"${formatInZone(unixMs, zone)}"`,
+  ]);
 }

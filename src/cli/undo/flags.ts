@@ -22,7 +22,8 @@ export const undoFlags = [
   {
     name: 'force',
     valuePlaceholder: null,
-    description: 'also restore the files that were changed again later',
+    description:
+      'also restore the files that were changed again later, and accept a plan that deletes most files or that a program rejects',
   },
   {
     name: 'deleted',

@@ -9,25 +9,27 @@ import type { CommandPlan } from './plan.ts';
 const listPaths = (files: readonly { readonly path: string }[]): string[] =>
   files.map(({ path }) => path);
 
-/** `conflicts` are the files that could not be written. */
+/** Returns the exit status. `conflicts` are the files that could not be written. */
 export function reportOutcome(
   { printNotice }: CommandContext,
   commands: UndoCommands,
   plan: CommandPlan,
   conflicts: readonly string[],
-): void {
-  const changed = `${formatFileCount(plan.changes.length - conflicts.length)} changed`;
+): number {
+  const changedCount = plan.changes.length - conflicts.length;
   const left = [...conflicts, ...listLeftPaths(plan)];
-  if (left.length === 0) {
-    printNotice(
-      plan.changes.length === 0 ? 'doozer: nothing to undo' : `doozer: undone: ${changed}`,
-    );
-    return;
-  }
-  const outcome =
-    plan.changes.length > conflicts.length ? `partly undone: ${changed}` : 'no file changed';
-  printNotice(`doozer: ${outcome}; ${formatFileCount(left.length)} skipped: ${formatPaths(left)}`);
+  // An undo never covers locks and the records of `doozer run`, which change on every ordinary day.
+  const exemptCount = plan.listSkipped('leased').length + plan.listSkipped('supervisor').length;
+  const isComplete = left.length === exemptCount;
+  const changed = `undone: ${formatFileCount(changedCount)} changed`;
+  const [some, none] = isComplete
+    ? [changed, 'nothing to undo']
+    : [`partly ${changed}`, 'no file changed'];
+  const skipped =
+    left.length === 0 ? '' : `; ${formatFileCount(left.length)} skipped: ${formatPaths(left)}`;
+  printNotice(`doozer: ${changedCount > 0 ? some : none}${skipped}`);
   for (const advice of listAdvice(commands, plan, conflicts)) printNotice(`doozer: ${advice}`);
+  return isComplete ? status.done : status.not;
 }
 
 /** A file that did not exist in the requested state is not missing from it. */

@@ -43,6 +43,12 @@ export async function parseUndoRequest(
       status.usage,
     );
   const change: ChangeReference | null = isLast ? { kind: 'id', id: await findLastId() } : named;
+  const [shortened] = selection.pathsWithEmptyName;
+  // Without --yes, the user sees the plan first.
+  if (to !== null && flags.yes && shortened !== undefined)
+    throw new CliError(
+      `Error: "${shortened}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, omit the slash`,
+    );
   if (to !== null) return parseToRequest(context, selection, to);
   if (change !== null) {
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;

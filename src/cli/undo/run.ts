@@ -4,7 +4,7 @@ import { formatChangeReference, isChangeId, must, undoActions } from '../../base
 import { describeGaps } from '../../core/undo/index.ts';
 import { askYesOrNo } from '../ask.ts';
 import { beginChange } from '../begin-change.ts';
-import { warnOfObjection } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/programs.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -12,6 +12,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
+import { checkPlan } from './checks.ts';
 import { UndoCommands } from './commands.ts';
 import type { UndoContext } from './flags.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
@@ -26,7 +27,6 @@ import { parseChange, parseUndoRequest, rejectChangeId, type UndoRequest } from 
 import { parseSelection } from './selection.ts';
 import { fillPlan, type PlanOrigin } from './sources.ts';
 import { checkArguments } from './unmatched-arguments.ts';
-import { warnAboutPlan } from './warnings.ts';
 
 export async function runUndo(context: UndoContext, paths: readonly string[]): Promise<number> {
   const { flags, printNotice, terminal } = context;
@@ -54,7 +54,13 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
     if (plan.gapsEndRevision > 0)
       printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
     adviseOnLaterFiles(context, request, source, plan);
-    if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
+    if (plan.changes.length > 0) await checkPlan(context, request, plan);
+    await checkWithPrograms(
+      context,
+      plan.changes,
+      ({ past }) => past && plan.bodies.read(past.body),
+      { checksOthers: true },
+    );
     await checkKubernetesPlan(context, plan, revision);
     if (flags['dry-run']) {
       printNotice('doozer: dry run, so nothing was written');
@@ -71,22 +77,16 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
         await beginUndo(context, request, revision, plan);
         await applyRewrites(context, commands, plan);
       }
-      reportOutcome(context, commands, plan, []);
-      return status.done;
+      return reportOutcome(context, commands, plan, []);
     }
     await confirm(context, plan);
     await beginUndo(context, request, revision, plan);
     const conflicts = await applyPlan(context, commands, plan);
     await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
-    reportOutcome(context, commands, plan, conflicts);
-    await warnOfObjection(
-      context,
-      plan.changes.map(({ path }) => path),
-      '"doozer config rollback"',
-    );
+    const exitStatus = reportOutcome(context, commands, plan, conflicts);
     await verifyKubernetesObjects(context, plan, revision);
     checkNoneBlockedByLease(plan);
-    return conflicts.length === 0 ? status.done : status.mismatch;
+    return exitStatus;
   } finally {
     await plan.bodies.close();
   }

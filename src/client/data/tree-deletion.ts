@@ -1,19 +1,11 @@
 // Deletes a subtree step by step, for the library and the HTTP API.
 import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import type { NodeHealth } from '../../protocol/native/index.ts';
 import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
 import { badPathError } from '../arguments/path-prefix.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { ReplyTo, RequestFields } from '../transport/retry.ts';
 import type { DeleteTreeOptions } from '../types.ts';
-import { warnEachTime } from '../warnings.ts';
-import {
-  type ChangeSize,
-  findUndoObstacle,
-  formatUndoCommand,
-  leasedFilesCaveat,
-} from './undoable.ts';
 
 type ListedFile = { readonly path: string; readonly revision: number };
 
@@ -28,9 +20,6 @@ export type TreeDeletionDeps = {
     limit: number,
   ) => Promise<{ readonly at: number; readonly files: readonly ListedFile[] }>;
   readonly transact: (request: RequestFields<'transact'>) => Promise<{ readonly revision: number }>;
-  readonly fetchHealth: () => Promise<NodeHealth>;
-  readonly fetchUsage: (request: RequestFields<'usage'>) => Promise<ReplyTo<'usage'>>;
-  readonly fetchRevision: () => Promise<number>;
   /** Returns the id for the deletion's writes, or `null` if the cluster records none. */
   readonly getChangeId: () => Promise<string | null>;
   /** Called after each step that deleted files, with the total so far. */
@@ -82,6 +71,10 @@ export class TreeDeletion {
    * @throws ERR_BAD_PATH.
    */
   constructor(deps: TreeDeletionDeps, path: string, guard: number | null) {
+    if (/[^/]\/$/.test(path)) {
+      const reason = 'it ends in an empty name, as when a variable is not set';
+      throw badPathError(path, `${reason}. If you mean all of it, omit the last slash`);
+    }
     if (parsePath(path) === null) throw badPathError(path, pathSyntaxHint);
     if (isInControl(path)) throw badPathError(path, `the cluster manages ${controlDirectory}`);
     this.#deps = deps;
@@ -90,58 +83,12 @@ export class TreeDeletion {
     this.#deletableRevisionMax = guard ?? Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * Call this before `run` if an empty variable may have produced the path. Returns a warning with
-   * the command that undoes the deletion.
-   *
-   * @throws ERR_BAD_PATH if the deletion could not be undone.
-   */
-  async requireUndo(): Promise<{ readonly warning: string; readonly undo: string }> {
-    const path = this.#path;
-    const [subject, remedy] =
-      path === '/'
-        ? ['"/" is the whole tree', 'pass a guard, such as { guard: -1 }']
-        : [`"${path}/" ends in an empty name`, 'omit the last slash'];
-    const suspicion = `${subject}, as when a variable is not set`;
-    const revision = await this.#deps.fetchRevision();
-    const obstacle = await findUndoObstacle(await this.#deps.fetchHealth(), () => this.#measure());
-    if (obstacle !== null) {
-      const message = `${suspicion}, and its deletion could not be undone: ${obstacle}. If you mean all of it, ${remedy}`;
-      throw new ClusterError('ERR_BAD_PATH', message);
-    }
-    // The undo would not restore a later write, so that is kept.
-    this.#deletableRevisionMax = Math.min(this.#deletableRevisionMax, revision);
-    this.#changeId = await this.#deps.getChangeId();
-    const undo = formatUndoCommand(path, this.#changeId, revision);
-    const warning = `${suspicion}, and all files in it are deleted. If you mean that, ${remedy}. Otherwise run: ${undo} (${leasedFilesCaveat})`;
-    return { warning, undo };
-  }
-
-  async #measure(): Promise<ChangeSize> {
-    const size = { files: 0, bytes: 0 };
-    let after: string | null = null;
-    do {
-      const page = await this.#deps.fetchUsage({
-        kind: 'usage',
-        path: this.#path,
-        depth: 0,
-        after,
-      });
-      for (const { bytes, files } of page.entries) {
-        size.files += files;
-        size.bytes += bytes;
-      }
-      after = page.next;
-    } while (after !== null);
-    return size;
-  }
-
   /** @throws ClusterError, whose effect is unknown if any file was deleted. */
   async run(): Promise<void> {
     try {
       this.#isFile = this.#path !== '/' && (await this.#deps.isFile(this.#path));
       this.#usesTransactionFallback = this.#isFile;
-      this.#changeId ??= await this.#deps.getChangeId();
+      this.#changeId = await this.#deps.getChangeId();
       // Check the whole subtree first, so that an existing conflict leaves it intact.
       const conflict = this.#hasRevisionGuard ? await this.#runPass(true) : null;
       const firstKept = conflict ?? (await this.#runPass(false));
@@ -232,15 +179,19 @@ export class TreeDeletion {
   }
 }
 
-/** Implements `Namespace.deleteTree`. `given` is absolute, and may end in a slash. */
+/** Implements `Namespace.deleteTree`. `path` is absolute. */
 export async function deleteTree(
   requests: Requests,
-  given: string,
+  path: string,
   { guard, onProgress, ...options }: DeleteTreeOptions,
 ): Promise<number> {
   if (onProgress !== undefined) checkFunction(onProgress, 'onProgress option');
-  const action = `Cannot delete ${checkString(given, 'path')}`;
-  const path = given.replace(/(?<=[^/])\/$/, '');
+  const action = `Cannot delete ${checkString(path, 'path')}`;
+  if (path === '/' && guard === undefined) {
+    const reason = 'it is the whole tree, as when a variable is not set';
+    const remedy = 'If you mean that, pass a guard, such as { guard: -1 }';
+    throw new ClusterError('ERR_BAD_PATH', `${action}: ${reason}. ${remedy}`);
+  }
   const deps: TreeDeletionDeps = {
     isFile: async (at) =>
       (await requests.read(action, { kind: 'stat', path: at }, options)).what === 'file',
@@ -259,9 +210,6 @@ export async function deleteTree(
       const files = await listing.toArray();
       return { at: listing.at ?? 0, files };
     },
-    fetchHealth: async () => (await requests.send(action, { kind: 'health' }, options)).health,
-    fetchUsage: (request) => requests.send(action, request, options),
-    fetchRevision: () => requests.fetchRevision(options),
     getChangeId: async () => {
       if (!requests.deps.connections.isConnected) await requests.fetchRevision(options);
       return requests.getChangeId() ?? requests.createChangeId();
@@ -271,8 +219,6 @@ export async function deleteTree(
   const upTo =
     guard === undefined || checkInteger(guard, 'guard') === -1 ? null : Math.max(0, guard);
   const deletion = new TreeDeletion(deps, path, upTo);
-  if (path !== given || (path === '/' && guard === undefined))
-    warnEachTime((await deletion.requireUndo()).warning);
   await deletion.run();
   return deletion.deletedCount;
 }

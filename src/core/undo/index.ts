@@ -39,4 +39,4 @@ export {
   type Version,
 } from './plan.ts';
 export { type PastVersion, toWriteRecord, type WriteRecord } from './record.ts';
-export { describeGaps, formatPaths, listPlanWarnings } from './warnings.ts';
+export { describeGaps, describeLastCopies, formatPaths, listPlanWarnings } from './warnings.ts';

@@ -15,15 +15,20 @@ export const describeGaps = (endRevision: number): string =>
 export function listPlanWarnings(plan: UndoPlan<PlannedFile<unknown>>): string[] {
   const counters = plan.listLoweredCounters();
   const records = plan.changes.map(({ path }) => path).filter(isSupervisorRecord);
-  const skipped = new Set(plan.skipped.map(({ file }) => file.path));
-  const moves = skipped.size === 0 ? [] : [...plan.findMoves()];
-  const lastCopies = moves.filter(([, source]) => skipped.has(source)).map(([{ path }]) => path);
   return [
     counters.length > 0 &&
       `this lowers the number in ${formatPaths(counters)}; a counter would issue the same numbers again`,
     records.length > 0 &&
       `if ${formatPaths(records)} belongs to "doozer run", changing it makes the program load older data at its next start`,
-    lastCopies.length > 0 &&
-      `this discards ${formatPaths(lastCopies)}, which may be the last copy of a moved file whose old path is skipped`,
-  ].filter((warning) => warning !== false);
+    describeLastCopies(plan),
+  ].filter((warning) => typeof warning === 'string');
+}
+
+export function describeLastCopies(plan: UndoPlan<PlannedFile<unknown>>): string | null {
+  const skipped = new Set(plan.skipped.map(({ file }) => file.path));
+  const moves = skipped.size === 0 ? [] : [...plan.findMoves()];
+  const paths = moves.filter(([, source]) => skipped.has(source)).map(([{ path }]) => path);
+  return paths.length === 0
+    ? null
+    : `this discards ${formatPaths(paths)}, which may be the last copy of a moved file whose old path is skipped`;
 }

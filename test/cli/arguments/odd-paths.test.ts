@@ -6,17 +6,17 @@ import { serve } from '../../client/fake-server.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 test.each([
-  ['/a\r', '"/a\\r" cannot match a file; did you mean "/a"?'],
-  ['/a/', '"/a/" cannot match a file; did you mean "/a"?'],
-  ['/a//b', `"/a//b" cannot match a file; ${pathSyntaxHint}`],
+  ['/a\r', '"/a\\r": did you mean "/a"?'],
+  ['/a/', 'cannot end with a slash'],
+  ['/a//b', `"/a//b": ${pathSyntaxHint}`],
   ['"/a"', 'did you mean "/a"?'],
   ['\ufeff/a', 'did you mean "/a"?'],
-])('doozer get warns about the invalid path %j', async (path, errors) => {
+])('doozer get rejects the invalid path %j', async (path, errors) => {
   const cluster = new FakeCluster();
   cluster.set('/a', 'x');
   const { address } = await serve(cluster);
   const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${address}` });
-  expect(await doozer(['get', path], terminal)).toBe(0);
+  expect(await doozer(['get', path], terminal)).toBe(2);
   expect(terminal.output).toBe('');
   expect(terminal.errors).toContain(errors);
 });

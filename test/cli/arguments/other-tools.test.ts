@@ -43,7 +43,7 @@ it("accepts Consul's commands, whose keys have no leading slash", async () => {
   expect(await output('kv get -recurse redis/')).toBe('/redis/cpu\n128\n');
   expect(JSON.parse(await output('kv export redis/ --format json'))).toEqual({ cpu: '128' });
   expect(await run('kv delete -recurse')).toMatchObject({ status: 127 });
-  await output('kv delete -recurse redis/');
+  await output('kv delete -recurse --yes redis/');
   expect(await read('/redis')).toEqual({});
 });
 

@@ -28,7 +28,7 @@ const unreadLine = (setting: string, similar: string): string =>
   `no program reads ${setting} through its schema; did you mean ${similar}?`;
 
 test.each(['zod', 'valibot', 'wrapped valibot', 'ArkType'])(
-  'with %s, a misspelt setting is written, and named with the declared one',
+  'with %s, a misspelt setting needs --force, and is named with the declared one',
   async (name) => {
     const { array, boolean, number, object, optional, record, string } = libraries[name];
     const schema = object({
@@ -41,10 +41,11 @@ test.each(['zod', 'valibot', 'wrapped valibot', 'ArkType'])(
     await follow(path, schema);
     const { errors, status } = await run(`config set ${path} maintenence true`);
     expect([status, errors]).toEqual([
-      0,
+      1,
       expect.stringContaining(unreadLine('maintenence', 'maintenance')),
     ]);
     expect(errors).not.toContain('old');
+    await run(`config set ${path} maintenence true --force`);
     expect(await readText(path)).toContain('maintenence: true');
     expect((await run(`config set ${path} hosts[0].prot 2 --dry-run`)).errors).toContain(
       unreadLine('hosts[0].prot', 'hosts[0].port'),
@@ -123,7 +124,7 @@ test('a path that no program follows names its sibling, and --min-programs refus
   expect(await read('/near')).toEqual({ 'shop.yaml': 'a: 1' });
   expect((await run('config set /near/shop.yaml a 2 --min-programs 1')).status).toBe(0);
   expect(await run('config apply /near/shop.yml', 'a: 2')).toMatchObject({
-    status: 0,
+    status: 1,
     errors: advice,
   });
   expect((await run('config apply /near/billing.yml', 'a: 2')).errors).not.toContain(
@@ -134,7 +135,7 @@ test('a path that no program follows names its sibling, and --min-programs refus
 test.each([
   ['document', '/back.yaml', '/back.yaml', 'name: a'],
   ['directory', '/back', '/back/name', 'a'],
-])('the rollback of a %s is checked, whereas undo only warns', async (_, path, file, body) => {
+])('the rollback of a %s is checked, and so is an undo', async (_, path, file, body) => {
   const first = await client().set(file, body);
   await run(`config set ${path} workers 4`);
   const second = await client().revision();
@@ -158,10 +159,7 @@ test.each([
   expect((await run(`config rollback ${path} --to ${second}`)).errors).toContain('is unchanged');
 
   const undone = await run(`undo ${path} --to ${first} --yes`);
-  expect([undone.status, undone.errors]).toEqual([
-    0,
-    expect.stringContaining('the change is made, but 1 of 1 program'),
-  ]);
+  expect([undone.status, undone.errors]).toEqual([1, rejection]);
 });
 
 test('a rollback neither deletes a document nor restores an invalid one', async () => {
@@ -319,7 +317,7 @@ test('neither $schema nor an anchor is called unread, and a suggestion is printe
   expect((await run('config status /meta.yaml')).errors).toBe('');
   for (const flags of [' --dry-run', '']) {
     const { errors } = await run(`config set /meta.yaml prot 1${flags}`);
-    expect(errors.match(/(?<=warning: ).*/g)).toEqual([unreadLine('prot', 'port')]);
+    expect(errors.match(/(?<=not written: |warning: ).*/g)).toEqual([unreadLine('prot', 'port')]);
   }
 });
 

@@ -136,8 +136,6 @@ describe('set', () => {
   });
 
   test.each([
-    [['workers', 'four'], 'workers becomes a string instead of a number'],
-    [['db.prot', '2'], 'db.prot is a new setting; did you mean db.port?'],
     [['name', '2'], 'name stays a string; to store the value as JSON, add --type json'],
     [['version', '["a"]'], 'version stays a string'],
   ])('%j warns', async (words, message) => {

@@ -265,24 +265,6 @@ test('a file in the place of an empty directory is rejected', async () => {
   );
 });
 
-test('put, import, undo and rm warn on a terminal only, and keep their results @slow', async () => {
-  await operator.set('/warned/workers', '4');
-  await follow('/warned', workers, { node: 2 });
-  const warning = expect.stringMatching(
-    /warning: the change is made, but 1 of 1 program rejects it.*\n {2}workers: /,
-  );
-  const tty = { isOutputTty: true };
-  expect(await run('put /warned/workers x')).toMatchObject({ status: 0, errors: '' });
-  expect(await run('put /warned/workers y', tty)).toMatchObject({ status: 0, errors: warning });
-  expect(await run('import /warned', { ...tty, input: 'workers: z' })).toMatchObject({
-    status: 0,
-    errors: warning,
-  });
-  expect(await run('undo --last --yes', tty)).toMatchObject({ status: 0, errors: warning });
-  expect(await run('rm /warned/workers', tty)).toMatchObject({ status: 0, errors: warning });
-  expect(await run('put /warned/workers 5', tty)).toMatchObject({ status: 0, errors: '' });
-});
-
 describe('permissions', () => {
   const recording = (seen) => ({
     '~standard': {

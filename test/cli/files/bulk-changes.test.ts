@@ -73,11 +73,11 @@ describe('an empty variable in a path', () => {
   it.each([
     'rm -r --yes /meant/',
     'del --recursive --yes /meant/',
-    'del --prefix /meant/',
+    'del --prefix /meant/ --yes',
     'import /meant --prune',
     'import /meant/ --prune --yes',
     'import / --prune --yes',
-    'rm -rf /',
+    'rm -r --yes /',
   ])('does not prevent the deliberate "%s"', async (line) => {
     await fill('/meant', { a: '1' });
     expect(await run(line, '{}')).toMatchObject({ status: 0 });

@@ -35,33 +35,26 @@ describe('doozer set with an empty body', () => {
     expect(cluster.revision).toBe(2);
   });
 
-  it.each(['2', '-1'])('warns when it erases a value under revision %s', async (revision) => {
-    const { errors, ...result } = await run(`set /port ${revision}`);
-    expect(result).toEqual({ status: 0, output: '3\n' });
-    expect(errors).toContain('warning: standard input was empty, so /port is now empty');
-    expect(errors).toContain('"doozer history --at 1 /port"');
-    expect(cluster.textAt('/port')).toBe('');
+  it.each(['/port 2', '/port -1', '/new -1', '/other -1'])('rejects "set %s"', async (words) => {
+    const { errors, ...result } = await run(`set ${words}`);
+    expect(result).toEqual({ status: 2, output: '' });
+    expect(errors).toContain(`doozer put ${words.split(' ')[0]} ''`);
+    expect(cluster.revision).toBe(2);
   });
 
-  it.each(['set /port 1', 'set /other -1', 'set /new 0', 'set /new -1', 'add /new'])(
-    'prints no warning for "%s"',
+  it.each(['set /port 1', 'set /new 0', 'add /new', 'set /ctl/cal/1 -1'])(
+    'accepts "%s"',
     async (line) => {
       expect(await run(line)).toEqual({ status: 0, output: '3\n', errors: '' });
     },
   );
 
-  it('prints no warning when the write is rejected', async () => {
+  it('reports an outdated revision as a mismatch', async () => {
     cluster.set('/port', '81');
     expect(await run('set /port 2')).toMatchObject({
       status: 1,
-      errors: expect.not.stringContaining('warning'),
+      errors: expect.stringMatching(/doozer put \/port 2;.*REV_MISMATCH/),
     });
-  });
-
-  it('writes without permission to read', async () => {
-    for (const node of cluster.nodes)
-      node.refuse = ({ kind }) => (kind === 'stat' ? 'ERR_ACCESS_DENIED' : null);
-    expect(await run('set /port -1')).toEqual({ status: 0, output: '3\n', errors: '' });
   });
 });
 
@@ -69,9 +62,9 @@ it('accepts a future revision with a body', async () => {
   expect(await run('set /port 8080', '81')).toEqual({ status: 0, output: '3\n', errors: '' });
 });
 
-it('warns when "backup put" receives no files', async () => {
+it('fails when "backup put" receives no files', async () => {
   expect(await run('backup put')).toMatchObject({
-    status: 0,
+    status: 2,
     errors: expect.stringContaining('lists no files'),
   });
 });

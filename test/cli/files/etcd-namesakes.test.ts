@@ -19,8 +19,6 @@ it.each([
   ['cat /etcd/app/colour', 1, keyAdvice],
   ['cat /plain', 1, 'use the path /etcd/~plain= or run: etcdctl get plain'],
   ['get /app/colour', 0, keyAdvice],
-  ['get plain', 0, 'etcdctl get plain'],
-  [['get', '/a b'], 0, "/etcd/a=20b= or run: etcdctl get '/a b'"],
   ['get --prefix /app/', 0, prefixAdvice],
   ['stat /app/colour', 2, keyAdvice],
   ['ls /app', 1, prefixAdvice],
@@ -34,7 +32,7 @@ it.each([
   ['rm /app/colour', 1, keyAdvice],
   ['rm -rf /app', 0, prefixAdvice],
   ['del /app/colour -1', 0, keyAdvice],
-  ['del --prefix /app/', 0, prefixAdvice],
+  ['del --prefix /app/ --yes', 0, prefixAdvice],
   ['history --at now /app/colour', 1, keyAdvice],
   ['edit /app/colour', 0, keyAdvice],
 ])('%s says how to reach the etcd key', async (line, status, advice) => {

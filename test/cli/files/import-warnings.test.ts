@@ -59,7 +59,7 @@ describe('what a directory cannot keep', () => {
 
   it.each([
     ['several documents', 'a: []\n---\nb: 1', ['--document', '1']],
-    ['duplicate keys', 'a: []\na: [1]', []],
+    ['duplicate keys', 'a: []\na: [1]', ['--force']],
     ['a properties file', 'a/b=1', ['--format', 'properties']],
     ['a large document', `{"a": []}${' '.repeat(limits.valueBytesMax)}`, []],
   ])('comes without a command for %s', async (_, text, flags) => {
@@ -80,17 +80,18 @@ describe('a duplicate key', () => {
       (second === '"y"' && first !== '[]' && first !== '{}');
     for (const text of [`{"a": ${first},\n"a": ${second}}`, `a: ${first}\na: ${second}`]) {
       const { errors, status } = await run('import /twice --dry-run', text);
-      expect(status).toBe(isError ? 2 : 0);
+      expect(status).toBe(2);
       expect(errors).toMatch(
         isError ? /line 2: .*line 1|line 1: .*line 2/ : 'repeats "a" (lines 1 and 2);',
       );
     }
   });
 
-  it('still merges two sections, and names only the outermost', async () => {
-    const { files, warnings } = await importText('db:\n  p: {a: 1}\nx: 2\ndb:\n  p: {b: 3}');
+  it('names only the outermost, and merges two sections with --force', async () => {
+    const text = 'db:\n  p: {a: 1}\nx: 2\ndb:\n  p: {b: 3}';
+    expect((await importText(text)).errors).toContain('repeats "db" (lines 1 and 4);');
+    const { files } = await importText(text, { flags: ['--force'] });
     expect(files).toEqual({ 'db/p/a': '1', 'db/p/b': '3', x: '2' });
-    expect(warnings).toEqual([expect.stringContaining('repeats "db" (lines 1 and 4);')]);
   });
 
   it('is found in a merged mapping, but an override is none', async () => {
@@ -103,15 +104,16 @@ describe('a duplicate key', () => {
 describe('--escape-keys', () => {
   const flags = ['--escape-keys'];
 
-  it('warns about an export, which needs no flag', async () => {
+  it('rejects an export, which needs no flag', async () => {
     const first = await importText('{"Sign in": 1, "é": 2, "": 3, "a=b": 4, "a=41": 5}', { flags });
     expect(first.warnings).toEqual([]);
     const { output } = await run(`export ${first.path}`);
-    expect((await importText(output, { flags })).warnings).toEqual([
-      expect.stringMatching(
+    expect(await importText(output, { flags })).toMatchObject({
+      status: 2,
+      errors: expect.stringMatching(
         /: "=", "=C3=A9", "Sign=20in", "a=3D41", "a=3Db"; .* without --escape-keys/,
       ),
-    ]);
+    });
     expect(await importText(output)).toMatchObject({ files: first.files, warnings: [] });
   });
 });
@@ -166,14 +168,14 @@ describe('TOML', () => {
   it.each([
     [name, 'a = [1]\nb = 2', { 'a/0': '1', b: '2' }, null],
     [name, 'a = "x"', { a: 'x' }, null],
-    ['', 'a = [1]', { a: '[1]' }, 'choose with --format toml or --format env'],
+    ['', 'a = [1]', {}, 'choose with --format toml or --format env'],
     ['', 'A=[1]', { A: '[1]' }, null],
     ['', 'a = 1\n[b]\nc = 2', { a: '1', 'b/c': '2' }, null],
     ['', '[b]\nc=2', { 'b/c': '2' }, null],
-  ])('reads the file "%s" with %j', async (file, text, files, warning) => {
+  ])('reads the file "%s" with %j', async (file, text, files, error) => {
     const result = await importText(text, { name: file });
     expect(result.files).toEqual(files);
-    expect(result.warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)]);
+    expect(result.errors).toContain(error ?? 'imported');
   });
 
   it('rejects a .toml file that is not TOML', async () => {

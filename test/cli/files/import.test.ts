@@ -3,7 +3,6 @@ import { parseEnv } from 'node:util';
 import { parse as parseDotenv } from 'dotenv';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { ClusterError } from '../../../src/base/index.ts';
 import {
   type FormatName,
   formatOfFile,
@@ -12,10 +11,8 @@ import {
 } from '../../../src/cli/formats/document.ts';
 import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers.ts';
 import { Admin } from '../../../src/client/admin.ts';
-import { Namespace } from '../../../src/client/namespace.ts';
 import { anyText } from '../../support/any-text.ts';
 import { scale } from '../../support/scale.ts';
-import { until } from '../../support/until.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
 const { client, fill, read, run } = useRealNode();
@@ -211,7 +208,8 @@ describe('doozer export and import', () => {
   });
 
   it('replaces a list, and keeps the other files', async () => {
-    await run('import /list', 'admins: [a, b, c]\nhosts: [{a: 1, b: 2}]\nnone: [1]\nids: {0: x}');
+    await run('import /list', 'admins: [a, b, c]\nhosts: [{a: 1, b: 2}]\nnone: [1]');
+    await run('import /list', 'ids: {0: x}');
     await run('import /list', 'admins: [a]\nids: {1: y}');
     await run('import /list', '{"hosts": [{"a": 1}], "none": []}');
     expect(await read('/list')).toEqual({
@@ -222,302 +220,72 @@ describe('doozer export and import', () => {
     });
   });
 
+  const importList = (path, users, flags = '') =>
+    run(`import ${path} ${flags}`.trim(), JSON.stringify({ users }));
+
   it.each([
-    ['customers: []', ['customers/1001/name'], [], 'customers'],
-    ['{"a": ["x"]}', ['a/0', 'a/2'], [], 'a'],
-    ['a: []', ['a/1', 'a/2'], [], 'a'],
-    ['a: []', ['a/0', 'a/01'], [], 'a'],
-    ['a: []', ['a/0', 'a/1', 'a/default'], [], 'a'],
-    ['a: [{ids: []}]', ['a/0/ids/7', 'a/1/ids/8'], ['a/1/ids/8'], 'a/0/ids'],
-    ['a: [[x]]', ['a/0/0', 'a/0/1', 'a/5/0'], ['a/0/1'], 'a'],
-  ])('for %s, deletes only an unbroken run of %j @slow', async (input, names, deleted, merged) => {
-    await client().deleteTree('/ids');
-    await fill('/ids', Object.fromEntries(names.map((name) => [name, 'x'])));
-    for (const [line, output] of [
-      ['import /ids --dry-run', deleted.map((name) => `- /ids/${name} "x"\n`)],
-      ['import /ids', deleted.map((name) => `deleted /ids/${name}\n`)],
-    ] as const) {
-      expect(await run(line, input)).toEqual({
-        status: 0,
-        output: output.join(''),
-        errors: expect.stringContaining(`warning: the input has a list for /ids/${merged},`),
+    ['put', (path) => fill(`${path}/users`, { 0: 'a', 1: 'b', 2: 'c' })],
+    ['a-map', (path) => run(`import ${path}`, 'tags: [x]\nusers: {0: a, 1: b, 2: c}')],
+    ['an-id', (path) => run(`import ${path}/users/7`, 'tags: [x]')],
+    ['a-name', (path) => fill(`${path}/users`, { default: 'a' })],
+    [
+      'a-later-put',
+      async (path) => {
+        await importList(path, ['a', 'b']);
+        await run(`put ${path}/users/1 c`);
+      },
+    ],
+  ])('writes no list over the files of %s, without --merge or --prune', async (name, write) => {
+    const path = `/over-${name}`;
+    await write(path);
+    const before = await read(path);
+    for (const flags of ['', '--dry-run', '--yes --force'])
+      expect(await importList(path, ['admin'], flags)).toMatchObject({
+        status: 2,
+        errors: expect.stringMatching(/nothing was written.*--merge.*--prune/),
       });
-    }
-    expect(Object.keys(await read('/ids'))).toEqual(names.filter((one) => !deleted.includes(one)));
+    expect((await run(`config apply ${path}`, 'users: [admin]')).status).toBe(2);
+    expect(await read(path)).toEqual(before);
+    expect((await importList(path, ['admin'], '--merge')).status).toBe(0);
+    expect(await read(path)).toEqual({ ...before, 'users/0': 'admin' });
+    expect((await importList(path, ['admin'], '--prune')).status).toBe(0);
+    expect(await read(path)).toEqual({ 'users/0': 'admin' });
   });
 
-  it.each([
-    ['a: [x]', ['a/1', 'a/2']],
-    ['a: [{name: x}]', ['a/1/name', 'a/2/name']],
-    ['a: [x, y]', ['a/2', 'a/3']],
-  ])('keeps the ids when %s is imported repeatedly over %j @slow', async (input, names) => {
-    await client().deleteTree('/ids');
-    const records = Object.fromEntries(names.map((name) => [name, 'record']));
-    await fill('/ids', records);
-    for (const repeated of [input, input, 'a: []'])
-      expect((await run('import /ids', repeated)).errors).toContain('has a list for /ids/a,');
-    expect(await read('/ids')).toMatchObject(records);
+  it('shortens an imported list that has empty items and changed keys', async () => {
+    await importList('/shorter', [{}, { old: 1 }, ...Array(150).fill({ old: 2 })]);
+    await importList('/shorter', [{}, { new: 1 }, { new: 2 }]);
+    expect((await importList('/shorter', [{}, { new: 3 }])).status).toBe(0);
+    expect(await read('/shorter')).toEqual({ 'users/1/new': '3' });
   });
 
-  const [a, b, c] = [{ host: 'a' }, { host: 'b' }, { host: 'c' }];
-  const importList = (servers) => run('import /shorter', JSON.stringify({ servers }));
-
-  function hideHistory() {
-    const error = new ClusterError('ERR_ACCESS_DENIED', 'no history');
-    const spy = vi.spyOn(Admin.prototype, 'history').mockRejectedValue(error);
+  it('reads no history unless a list has surplus items, and then refuses what it lacks', async () => {
+    const spy = vi.spyOn(Admin.prototype, 'history').mockImplementation(async () => ({
+      after: 0,
+      through: await client().revision(),
+      changes: [],
+    }));
     onTestFinished(() => spy.mockRestore());
-  }
-
-  /** The last column is true if the files alone show that they are a list. */
-  it.each([
-    [[[{}, a, b]], [{}, a], true],
-    [[[a, [], b]], [c, []], false],
-    [[[{}, a, b]], [c, a], false],
-    [[[{}, a, b]], [], false],
-    [
-      [
-        [{ old: 'x' }, a, b],
-        [c, a, b],
-      ],
-      [c, a],
-      false,
-    ],
-    [
-      [
-        [{ old: 'x' }, a],
-        [{ old: 'x' }, a, b],
-        [c, a, b],
-      ],
-      [c, a],
-      false,
-    ],
-    [[[{}, a, b]], [{}, c], false],
-    [
-      [
-        [{}, a],
-        [{}, a, b],
-      ],
-      [{}, a],
-      false,
-    ],
-    [[[{}, a]], [{}], false],
-    [[[{}, a, {}, b]], [{}, c], false],
-    [[[a, {}, b]], [a], false],
-    [
-      [
-        [{ old: 'x' }, b],
-        [a, b],
-      ],
-      [a],
-      false,
-    ],
-  ])('after the imports %j, leaves only %j @slow', async (earlier, servers, needsNoHistory) => {
-    await client().deleteTree('/shorter');
-    for (const list of earlier) await importList(list);
-    if (needsNoHistory) hideHistory();
-    expect((await importList(servers)).errors).not.toContain('may be ids');
-    expect(await read('/shorter')).toEqual(await parse(JSON.stringify({ servers }), 'json'));
+    for (const users of [['a'], ['b', 'c']])
+      expect((await importList('/aged', users)).status).toBe(0);
+    expect(spy).not.toHaveBeenCalled();
+    expect((await importList('/aged', ['b'])).status).toBe(2);
+    expect((await run('config apply /aged --force', 'users: [b]')).status).toBe(0);
+    expect(await read('/aged')).toEqual({ 'users/0': 'b' });
   });
 
   it.each([
-    [
-      [{}, c],
-      ['1/host', '2/host'],
-    ],
-    [[{}], ['1/host', '2/host']],
-    [
-      [a, b],
-      ['1/host', '2/host', '3/host'],
-    ],
-    [[a, b], ['1/email']],
-    [
-      [a, { host: 'record', port: '1' }],
-      ['1/host', '2/host'],
-    ],
-    [[{ host: 'record' }], ['0/host', '1001/host']],
-    [
-      [{ host: 'record' }, {}],
-      ['0/host', '2/host', '3/host'],
-    ],
-  ])('keeps the records when %j is imported repeatedly over %j @slow', async (servers, names) => {
-    await client().deleteTree('/shorter');
-    for (const name of names) await run(`put /shorter/servers/${name} record`);
-    for (const _ of [1, 2]) expect((await importList(servers)).errors).toContain('may be ids');
-    expect(Object.keys(await read('/shorter/servers'))).toEqual(expect.arrayContaining(names));
-  });
-
-  it.each([
-    ['a command each', (path, body) => run(`put ${path} ${body}`)],
-    ['one connection', (path, body) => client().set(path, body)],
-  ])('keeps records that were written by %s, although the input repeats one', async (_, write) => {
-    await client().deleteTree('/shorter');
-    for (const [i, host] of ['a', 'b'].entries())
-      await write(`/shorter/servers/${i + 1}/host`, host);
-    for (const first of [{}, c, c])
-      expect((await importList([first, a])).errors).toContain('may be ids');
-    expect(await read('/shorter/servers')).toMatchObject({ '1/host': 'a', '2/host': 'b' });
-  });
-
-  it('keeps records of different times without a history, although the input repeats one', async () => {
-    await client().deleteTree('/shorter');
-    const write = async (id, host) => {
-      await client().set(`/shorter/servers/${id}/host`, host);
-      return (await client().get(`/shorter/servers/${id}/host`)).by.time;
-    };
-    const time = await write(1, 'a');
-    await until(async () => (await write(2, 'b')) > time);
-    hideHistory();
-    expect((await importList([{}, a])).errors).toContain('may be ids');
-    expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
-  });
-
-  it.each([
-    ['mv', ['mv /ids /shorter']],
-    ['cp', ['cp -r /ids /shorter']],
-    ['undo', ['mv /ids /shorter', 'rm -rf /shorter', 'undo /shorter --to REV --yes']],
-  ])('keeps ids that %s has created beside imported items @slow', async (_, lines) => {
-    for (const [ids, servers] of [
-      [[1001, 1002], [c]],
-      [
-        [1, 2],
-        [{}, a],
-      ],
-    ]) {
-      for (const path of ['/shorter', '/ids']) await client().deleteTree(path);
-      await fill('/ids/servers', Object.fromEntries(ids.map((id) => [`${id}/host`, 'a'])));
-      await run('import /ids', JSON.stringify({ servers }));
-      const before = await read('/ids');
-      await run(lines[0]);
-      const revision = await client().revision();
-      for (const line of lines.slice(1)) await run(line.replace('REV', revision));
-      expect((await importList(servers)).errors).toContain('may be ids');
-      expect(await read('/shorter')).toEqual(before);
-    }
-  });
-
-  it('keeps the ids of an imported object, and a record that follows an imported list @slow', async () => {
-    await client().deleteTree('/shorter');
-    await run('import /shorter', JSON.stringify({ servers: { 0: a, 404: b }, tags: ['x'] }));
-    await importList([a]);
-    expect(await read('/shorter/servers')).toEqual({ '0/host': 'a', '404/host': 'b' });
-    await client().deleteTree('/shorter');
-    await importList([{}, a]);
-    await run('put /shorter/servers/2/host b');
-    await importList([{}, a]);
-    expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
-  });
-
-  it.each([
-    ['', { tags: ['a'], servers: { 1: 'ada', 2: 'bob', 7: 'eve' } }],
-    ['', { servers: { 1: { tags: ['a'] }, 2: { tags: ['b'] } } }],
-    ['', { tags: [], 'servers/3': 'ada' }],
-    ['', { servers: [], 'servers/3': 'ada' }],
-    ['/servers/7', { tags: ['a'] }],
-  ])('keeps the ids that an import into "%s" of %j has created @slow', async (path, document) => {
-    await client().deleteTree('/shorter');
-    await run(`import /shorter${path}`, JSON.stringify(document));
-    const records = await read('/shorter');
-    for (const servers of [[], [c], [c], []])
-      expect((await importList(servers)).errors).toMatch(/may be ids.*--prune/);
-    expect(await read('/shorter')).toMatchObject(records);
-  });
-
-  const createRecords = (from, to) =>
-    Object.fromEntries(Array.from({ length: to - from + 1 }, (_, i) => [from + i, 'record']));
-
-  it.each([
-    ['1 to 50', {}, '', { servers: createRecords(1, 50) }, 0],
-    ['42 beside 1 to 41', createRecords(1, 41), '', { servers: { 42: 'record' } }, 42],
-    ['42 as the target beside 1 to 41', createRecords(1, 41), '/servers/42', {}, 42],
-    ['16', {}, '', { servers: { 16: 'record' } }, 0],
-    ['17, which a list then approaches', {}, '', { servers: { 17: 'record' } }, 10],
-  ])(
-    'keeps the ids of an import with a list: %s @slow',
-    async (_, stored, path, document, length) => {
-      await client().deleteTree('/shorter');
-      for (const id of Object.keys(stored)) await client().set(`/shorter/servers/${id}`, 'record');
-      await run(`import /shorter${path}`, JSON.stringify({ ...document, tags: ['a'] }));
-      const records = await read('/shorter');
-      for (const _ of [1, 2])
-        expect((await importList(Array(length).fill('record'))).errors).toContain('may be ids');
-      expect(await read('/shorter')).toMatchObject(records);
-    },
-  );
-
-  it('keeps the ids of a target whose parent the client may not read', async () => {
-    await client().deleteTree('/shorter');
-    await fill('/shorter/servers', createRecords(1, 41));
-    const { stat } = Namespace.prototype;
-    const spy = vi.spyOn(Namespace.prototype, 'stat').mockImplementation(async function (path) {
-      if (path === '/shorter/servers') throw new ClusterError('ERR_ACCESS_DENIED', path);
-      return stat.call(this, path);
+    ['/guess', 'a.b=See issue #5', '--format properties'],
+    ['/twice', 'a: {b: 1}\na: {c: 2}', '--force'],
+    ['/shop.yaml', 'a: 1', '--force'],
+    ['/failed', '[]', '--yes'],
+  ])('imports into %s the doubtful %j only with %s', async (path, input, flag) => {
+    expect(await run(`import ${path}`, input)).toMatchObject({
+      status: 2,
+      errors: expect.stringContaining(flag),
     });
-    onTestFinished(() => spy.mockRestore());
-    await run('import /shorter/servers/42', '{"tags": ["a"]}');
-    await importList(Array(42).fill('record'));
-    expect(await read('/shorter/servers/42')).toEqual({ 'tags/0': 'a' });
-  });
-
-  it('shortens a long list whose first item is empty', async () => {
-    await client().deleteTree('/shorter');
-    await importList([{}, ...Array(150).fill(a)]);
-    await importList([{}, b]);
-    expect(await read('/shorter/servers')).toEqual({ '1/host': 'b' });
-  });
-
-  it('shortens a list that was imported beside existing ids', async () => {
-    await client().deleteTree('/shorter');
-    await fill('/shorter', { 'users/1': 'ada' });
-    await run('import /shorter', JSON.stringify({ servers: [{}, a], users: { 1: 'eve' } }));
-    await run('import /shorter', '{"servers": [], "users": []}');
-    expect(await read('/shorter')).toEqual({ 'users/1': 'eve' });
-  });
-
-  it('keeps records of one second without a history, if the input adds an item', async () => {
-    await client().deleteTree('/shorter');
-    await fill('/shorter/servers', { '1/host': 'a', '2/host': 'b' });
-    hideHistory();
-    expect((await importList([c, a])).errors).toContain('may be ids');
-    expect(await read('/shorter/servers')).toMatchObject({ '2/host': 'b' });
-  });
-
-  it('keeps records of one second without a history, if the repeated item is newer', async () => {
-    await client().deleteTree('/shorter');
-    await fill('/shorter/servers', { '1/host': 'b', '0/host': 'a' });
-    hideHistory();
-    expect((await importList([a])).errors).toContain('may be ids');
-    expect(await read('/shorter/servers')).toMatchObject({ '1/host': 'b' });
-  });
-
-  it('deletes an imported item, and keeps what was written beside it by hand', async () => {
-    await client().deleteTree('/shorter');
-    await importList([{}, a, b]);
-    await run('put /shorter/servers/0/note x');
-    expect((await importList([{}, a])).errors).toContain('may be ids');
-    expect(await read('/shorter/servers')).toEqual({ '0/note': 'x', '1/host': 'a' });
-  });
-
-  it('keeps ids that one command copied', async () => {
-    await client().deleteTree('/shorter');
-    await fill('/records', { '0/host': 'x', '5/host': 'y' });
-    await run('cp -r /records /shorter/servers');
-    await importList([a]);
-    expect(await read('/shorter/servers')).toEqual({ '0/host': 'a', '5/host': 'y' });
-  });
-
-  it('shortens a long list that was copied or has changed its keys', async () => {
-    const list = (length, key) => JSON.stringify({ a: Array(length).fill({ [key]: 'x' }) });
-    await run('import /long', list(12, 'old'));
-    await run('cp -r /long /longer');
-    for (const input of [list(11, 'new'), list(1, 'new')])
-      expect((await run('import /longer', input)).errors).toContain('even without --prune');
-    expect(await read('/longer')).toEqual({ 'a/0/new': 'x' });
-  });
-
-  it('warns if standard input may be a properties file', async () => {
-    expect((await run('import /guess', 'a.b=See issue #5')).errors).toContain(
-      '--format properties',
-    );
+    expect(await read(path)).toEqual({});
+    expect((await run(`import ${path} ${flag}`, input)).status).toBe(0);
   });
 
   it('prints .env values that a shell reads, and warns about those that a reader may not', async () => {

@@ -345,7 +345,7 @@ describe('doozer lease', () => {
     const id = granted.output.trim();
     expect(granted).toEqual({ status: 0, output: `${id}\n`, errors: '' });
     expect((await runCommand('add', '-lease', id, '/a')).status).toBe(0);
-    expect((await runCommand('-lease', id, 'set', '/b', '-1')).status).toBe(0);
+    expect((await runCommand('-lease', id, 'add', '/b')).status).toBe(0);
     const shown = await runCommand('lease', 'show', id);
     expect(shown.output).toMatch(/^length 3600000ms\nleft 3[3-6][0-9]{5}ms\n\/a\n\/b\n$/);
     expect(await runCommand('lease', 'revoke', id)).toEqual({ status: 0, output: '', errors: '' });

@@ -218,14 +218,17 @@ it.each([
 });
 
 it.each([
-  ['2026-10-25 02:30', berlin, '2026-10-25T00:30', 'write "2026-10-25 02:30:00 +01:00"'],
-  ['2026-03-29 02:30', berlin, '2026-03-29T01:30', 'skipped that time'],
-  ['Jul 4 12:00 EST', berlin, '2026-07-04T17:00', 'America/New_York had -04:00'],
-  ['17:00', 'Europe/Bonn', '2026-12-28T17:00', 'TZ=Europe/Bonn is not'],
-])('accepts %j in %s with a warning', (text, zone, utc, warning) => {
-  expect(parse(text, zone)).toMatchObject({
-    utc,
-    lines: [expect.any(String), expect.stringContaining(warning)],
+  ['2026-10-25 02:30', 'write "2026-10-25 02:30:00 +02:00" or "2026-10-25 02:30:00 +01:00"'],
+  ['2026-03-29 02:30', 'skipped that time'],
+  ['Jul 4 12:00 EST', 'write "2026-07-04 12:00:00 -04:00" or "2026-07-04 12:00:00 -05:00"'],
+])('rejects %j, which daylight saving makes ambiguous', (text, reason) => {
+  expect(() => parse(text, berlin)).toThrow(reason);
+});
+
+it('warns about a local zone without a name', () => {
+  expect(parse('17:00', 'Europe/Bonn')).toMatchObject({
+    utc: '2026-12-28T17:00',
+    lines: [expect.any(String), expect.stringContaining('TZ=Europe/Bonn is not')],
   });
 });
 
@@ -238,10 +241,8 @@ it('reports the moment in a form that it accepts', () => {
   expect(parse(moment, newYork).utc).toBe(utc);
 });
 
-it('reads a bare number as a revision, and warns if it looks like a Unix time', () => {
+it('reads a bare number as a revision, unless it looks like a Unix time', () => {
   expect(parse('2026')).toMatchObject({ point: { kind: 'revision', revision: 2026 }, lines: [] });
-  expect(parse('1798129752')).toMatchObject({
-    point: { kind: 'revision' },
-    lines: [expect.stringContaining('write --to @1798129752')],
-  });
+  expect(() => parse('1798129752')).toThrow('write @1798129752');
+  expect(parse('doozer:1798129752').point.kind).toBe('revision');
 });

@@ -139,7 +139,7 @@ export class Scenario {
       () => run(`import ${this.#directory()} --yes`, this.#document()),
       () => run(`import ${this.#directory()} --prune --yes`, this.#document()),
       () => run(`rm -r ${this.#directory()}`),
-      () => run(`del --prefix ${this.#directory()}/`),
+      () => run(`del --prefix ${this.#directory()}/ --yes`),
       () => run(`cp -rT ${this.#directory()} ${this.#directory()}`),
       () => run(`mv -T ${this.#directory()} ${this.#directory()}`),
       () => run(`mv -T ${this.#file()} ${this.#file()}`),

@@ -218,7 +218,7 @@ it('tells etcd revisions from those of the tree in history and export', async ()
     errors: '',
   });
   for (const line of ['history --at 2 /etcd/a=', 'export --at 2 /etcd'])
-    expect((await node.run(line)).errors).toContain('not of etcd; write --at etcd:2');
+    expect((await node.run(line)).errors).toContain('ambiguous for etcd keys; write --at etcd:2');
 });
 
 it('falls back to the backup', async () => {

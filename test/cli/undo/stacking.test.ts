@@ -40,7 +40,7 @@ it('keeps a value that was written again on purpose, names it, and restores it w
   await run(`put ${dir}/a wrong`);
   const partial = await runHint(first);
   expect(partial).toMatchObject({
-    status: 0,
+    status: 1,
     output: expect.stringContaining('again later\n  now: "wrong"\n  was: "right"\n'),
     errors: expect.stringContaining(`partly undone: 1 file changed; 1 file skipped: ${dir}/a\n`),
   });
@@ -110,7 +110,7 @@ describe('--last', () => {
 
   it('undoes an undo with --to, and a command that was redone', async () => {
     await runHint(await runHint(await importAll('wrong')));
-    await run(`undo ${dir} --to 1 --yes`);
+    await run(`undo ${dir} --to 1 --yes --force`);
     expect((await run('undo --last --yes')).errors).toContain('which was an undo');
     expect(await read(dir)).toEqual({ a: 'wrong', b: 'wrong' });
     await run('undo --last --yes');

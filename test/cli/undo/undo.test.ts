@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { CliError } from '../../../src/cli/output/cli-error.ts';
-import { Admin } from '../../../src/client/admin.ts';
 import { connect, put } from '../../../src/client/connect/index.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
@@ -379,9 +378,12 @@ describe('mistakes', () => {
       await client().set(`${dir}/${path}`, path);
     const hint = hintIn((await run(`mv -T ${dir}/from ${dir}/to`)).errors);
     await fill(`${dir}/from`, { 'a/x': '', 'b/x': '', d: 'default' });
-    const { errors, output, status } = await run(hint);
+    expect((await run(hint)).errors).toContain(
+      `not written: this discards ${dir}/to/d, which may be the last copy`,
+    );
+    expect(Object.keys(await read(`${dir}/to`))).toContain('d');
+    const { output, status } = await run(`${hint} --force`);
     expect([status, output.match(/has the value of a file/g)?.length]).toEqual([1, 2]);
-    expect(errors).toContain(`discards ${dir}/to/d, which may be the last copy`);
     expect(await read(`${dir}/to`)).toEqual({ a: 'from/a', b: 'from/b' });
     await run(`rm -r ${dir}/from/a ${dir}/from/b`);
     await run(hint);
@@ -389,7 +391,7 @@ describe('mistakes', () => {
       'from/a': 'from/a',
       'from/b': 'from/b',
       'from/c': 'from/c',
-      'from/d': 'default',
+      'from/d': 'from/d',
       'to/b': 'to/b',
     });
   });
@@ -433,21 +435,6 @@ describe('mistakes', () => {
     const { errors, output } = await run(`${undo} --deleted --yes`);
     expect(output).toContain(`skip ${dir}/later: it was deleted, but did not exist yet`);
     expect(errors).toContain('does not restore 1 file');
-  });
-
-  it('warns about a trailing slash, and says if the undo may not be reversible', async () => {
-    const undo = (await start({ a: '1' })).replace(dir, `${dir}/`);
-    await fill(dir, { a: '2' });
-    const { health } = Admin.prototype;
-    const spy = vi.spyOn(Admin.prototype, 'health').mockImplementation(async function () {
-      return { ...(await health.call(this)), historyCapacity: { bytes: 10, changes: null } };
-    });
-    expect((await run(`${undo} --yes`)).errors).toMatch(/empty name.*may not be reversible/);
-    spy.mockRestore();
-    expect(await read(dir)).toEqual({ a: '1' });
-    await fill(dir, { a: '2' });
-    expect((await run(`${undo} --yes`)).errors).toMatch(/warning: .* variable is not set\. If/);
-    expect(await read(dir)).toEqual({ a: '1' });
   });
 });
 

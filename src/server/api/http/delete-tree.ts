@@ -19,8 +19,7 @@ export async function removeFileOrTree(exchange: Exchange, path: string): Promis
   throw new Problem('ERR_BAD_ARGUMENT', detail);
 }
 
-async function removeTree(exchange: Exchange, given: string): Promise<void> {
-  const path = given.replace(/(?<=[^/])\/$/, '');
+async function removeTree(exchange: Exchange, path: string): Promise<void> {
   const { parameters, request, response, session } = exchange;
   const guard = parameters.revision('guard');
   if (!new Preconditions(request.headers).isEmpty) {
@@ -33,10 +32,8 @@ async function removeTree(exchange: Exchange, given: string): Promise<void> {
     throw new Problem('ERR_BAD_ARGUMENT', detail);
   }
   let deletion: TreeDeletion | undefined;
-  let undoAdvice = {};
   try {
     deletion = new TreeDeletion(createDeps(session), path, guard);
-    if (path !== given) undoAdvice = await deletion.requireUndo();
     await deletion.run();
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
@@ -53,7 +50,7 @@ async function removeTree(exchange: Exchange, given: string): Promise<void> {
     response,
     200,
     mediaTypes.json,
-    `${JSON.stringify({ path, revision, deleted: deletedCount, kept: keptCount, ...undoAdvice })}\n`,
+    `${JSON.stringify({ path, revision, deleted: deletedCount, kept: keptCount })}\n`,
   );
 }
 
@@ -76,9 +73,6 @@ function createDeps(session: HttpSession): TreeDeletionDeps {
     },
     sendDeleteStep: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
     transact: (request) => ask({ ...request, tag: session.nextTag(), ...withoutSession }),
-    fetchHealth: async () => (await ask({ kind: 'health', tag: session.nextTag() })).health,
-    fetchUsage: (request) => ask({ ...request, tag: session.nextTag() }),
-    fetchRevision: async () => (await ask({ kind: 'rev', tag: session.nextTag() })).revision,
     getChangeId: async () => session.change?.changeId ?? session.client.createChangeId(),
     walk: async (glob, after, limit) => {
       const files: Pick<NativeFile, 'path' | 'revision'>[] = [];

@@ -1,7 +1,8 @@
-// Warns about a plan that probably does more than the user wants.
-import { ClusterError, formatShellCommand } from '../../base/index.ts';
-import { type Client, findUndoObstacle } from '../../client/index.ts';
+// Rejects a plan that probably destroys more than the user wants, and warns about its other effects.
+import { ClusterError } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
 import {
+  describeLastCopies,
   type Fingerprint,
   isUndoable,
   listPlanWarnings,
@@ -9,7 +10,7 @@ import {
 } from '../../core/undo/index.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
-import { CliError } from '../output/cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findMissingWrite } from './busy-files.ts';
@@ -17,25 +18,23 @@ import { withLongestHistory } from './members.ts';
 import { type CommandPlan, fingerprintBody } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
-/** What the history needs for a change, besides its path and values. */
-const eventBytes = 256;
-
-/** @throws CliError if the plan could lose data because its paths select only a part of a change. */
-export async function warnAboutPlan(
+/** @throws CliError if the plan could lose the only copy of a moved file, or deletes most of the files. */
+export async function checkPlan(
   context: CommandContext,
   request: UndoRequest,
   plan: CommandPlan,
 ): Promise<void> {
   const warn = (text: string): void => context.printNotice(`doozer: warning: ${text}`);
+  const lastCopies = describeLastCopies(plan);
+  if (lastCopies !== null && !context.isForced) throw createRefusal(lastCopies);
   for (const warning of listPlanWarnings(plan)) warn(warning);
   const rest = await checkUnselectedWrites(context, request, plan);
   if (rest !== null) warn(rest);
-  if (request.change !== null) return;
-  const loss = await describeMassDeletion(context, request, plan);
-  if (loss !== null) warn(loss);
-  for (const path of request.selection.pathsWithEmptyName)
-    warn(await describeEmptyName(context, path, plan));
+  if (request.change === null) await rejectMassDeletion(context, request, plan);
 }
+
+const createRefusal = (reason: string): CliError =>
+  new CliError(`not written: ${reason}\nTo write it anyway, add --force`, status.not);
 
 /**
  * Returns a warning if the paths omit a part of the change.
@@ -102,44 +101,28 @@ async function hasReplaced(
   return body instanceof Uint8Array && fingerprintBody(body) === value;
 }
 
-/** Returns a warning if the plan deletes most of the selected files, as a much too early target does. */
-export async function describeMassDeletion(
-  { connect }: CommandContext,
+/** @throws CliError if the plan deletes most of the selected files, as a much too early target does. */
+export async function rejectMassDeletion(
+  { connect, isForced }: CommandContext,
   { bareRevision, selection }: UndoRequest,
   { changes }: CommandPlan,
-): Promise<string | null> {
+): Promise<void> {
+  if (isForced) return;
   const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
   const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
   const client = await connect();
   for (const { glob, matches } of selection.selectors) {
-    if (kept.size >= deleted.size) return null;
+    if (kept.size >= deleted.size) return;
     for await (const { lease, path } of client.walk(glob.text)) {
       if (!lease && matches(path) && !deleted.has(path) && kept.add(path).size >= deleted.size)
-        return null;
+        return;
     }
   }
   const advice =
     bareRevision === null
       ? 'check that the target is not too early'
       : `--to ${bareRevision} is a revision, and the latest is ${await client.revision()}; for minutes, write --to ${bareRevision}m`;
-  return `this deletes ${kept.size === 0 ? 'all' : 'most'} of the selected files (${deleted.size}), because they did not exist yet; ${advice}`;
-}
-
-async function describeEmptyName(
-  { connect }: CommandContext,
-  given: string,
-  { changes }: CommandPlan,
-): Promise<string> {
-  const suspicion = `"${given}" ends in an empty name, as when a variable is not set`;
-  const remedy = `If you mean all of it, write ${formatShellCommand([given.slice(0, -1)])}`;
-  if (changes.every(({ current }) => current === null)) return `${suspicion}. ${remedy}`;
-  const health = await (await connect()).admin.health();
-  const bytes = changes.reduce(
-    (sum, { current, past, path }) =>
-      sum + eventBytes + path.length + (current?.body.length ?? 0) + (past?.body.length ?? 0),
-    0,
+  throw createRefusal(
+    `this deletes ${kept.size === 0 ? 'all' : 'most'} of the selected files (${deleted.size}), because they did not exist yet; ${advice}`,
   );
-  const obstacle = await findUndoObstacle(health, async () => ({ files: changes.length, bytes }));
-  const risk = obstacle === null ? '' : `, and this undo may not be reversible: ${obstacle}`;
-  return `${suspicion}${risk}. ${remedy}`;
 }
