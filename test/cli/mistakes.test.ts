@@ -126,6 +126,7 @@ describe('undo', () => {
     const before = await client().revision();
     await client().set('/shop/c', '3');
     await expectRefusal('undo /shop --to 1 --yes', 'for minutes, write --to 1m');
+    await expectRefusal(`undo /shop /shpo --to ${before} --yes`, '/shpo selects no file');
     expect(await run(`undo /shop/ --to ${before} --yes`)).toMatchObject(failure(2, 'empty name'));
     expect((await run(`undo /shop --to ${before} --yes`)).status).toBe(0);
     expect(await read('/shop')).toEqual({ a: '1', b: '2' });

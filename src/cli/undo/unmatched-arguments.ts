@@ -12,9 +12,9 @@ import type { UndoRequest } from './request.ts';
 import type { SelectedArgument } from './selection.ts';
 
 /**
- * Warns about each argument that selects no file, or that probably means etcd keys.
+ * Warns about each unchanged argument that may mean etcd keys.
  *
- * @throws CliError if that leaves nothing to undo.
+ * @throws CliError if an argument selects no file, or if the change wrote none of the files.
  */
 export async function checkArguments(
   context: CommandContext,
@@ -23,12 +23,11 @@ export async function checkArguments(
 ): Promise<void> {
   const client = await context.connect();
   const problems: string[] = [];
-  let [emptyCount, isEtcdMeant] = [0, false];
+  let hasEmpty = false;
   for (const argument of plan.unchangedArguments) {
     const advice = await adviseOnEtcdKeys(client, argument, target, plan.changedEtcdTwins);
     const isEmpty = change === null && !(await hasFiles(client, argument, target));
-    emptyCount += Number(isEmpty);
-    isEtcdMeant ||= isEmpty && advice !== null;
+    hasEmpty ||= isEmpty;
     if (advice !== null) problems.push(advice);
     else if (isEmpty)
       problems.push(
@@ -46,8 +45,7 @@ export async function checkArguments(
       `Error: ${reason}${gaps}; ${problems[0] ?? `to list all changes, run: ${listAll}`}`,
     );
   }
-  const isAllWrong = isEtcdMeant || emptyCount === selection.arguments.length;
-  if (isAllWrong && plan.changes.length + plan.unchangedCount === 0) {
+  if (hasEmpty) {
     const explanation = `To list the changes to all files, run: ${listAll}`;
     throw new CliError(`Error: nothing was undone: ${problems.join('; ')}`, status.not, {
       explanation,
