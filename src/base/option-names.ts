@@ -1,4 +1,4 @@
-// Finds properties of an options object that were meant as an option but would be ignored.
+// Finds the option that an unknown property was meant to be.
 import { editDistance } from './text.ts';
 
 /** Longer names are not typos, and would be slow to compare. */
@@ -11,10 +11,7 @@ const optionStem = (name: string): string =>
     .toLowerCase()
     .replace(/(?<=.{4})(ms|millis|milliseconds|secs?|seconds)$/, '');
 
-/**
- * Returns the option that `name` is a misspelling of, or `null`. The match is strict, because a false match rejects a
- * working program: the same first letter and one typo, or two in a long name.
- */
+/** Returns the option with the same first letter and one typo, or two in a long name, or else `null`. */
 function misspelledOption(name: string, options: readonly string[]): string | null {
   if (name.length > nameLengthMax) return null;
   const stem = optionStem(name);
@@ -56,6 +53,9 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   ifTrue: ['then', 'success', 'ops', 'operations'],
   ifFalse: ['else', 'otherwise', 'failure'],
   meta: ['metadata'],
+  address: ['host', 'hostname', 'ip'],
+  uri: ['url'],
+  addresses: ['address', 'hosts', 'endpoints'],
   tls: ['ssl', 'secure', 'usetls', 'usessl', 'tlsoptions', 'ssloptions', 'cafile', 'tlsca', 'ca'],
   caFile: ['ca', 'capath', 'cacert', 'tlsca'],
   certFile: ['cert', 'certpath', 'tlscert'],

@@ -198,8 +198,8 @@ export class Client extends Namespace {
   ): Promise<Registration> {
     const captured = captureOptions(options, callRules);
     const ownAddresses = this.#ownAddresses;
+    if (isRecord(instance)) checkOptionNames(instance, instanceRules);
     const getAddress = followInstanceAddress(instance, ownAddresses);
-    checkOptionNames(instance, instanceRules);
     const checked = validateInstance(service, instance, getAddress());
     const { keepAlives, leases } = this.#components;
     const hasAbortListener = this.#hasAbortListener;
@@ -238,7 +238,10 @@ export class Client extends Namespace {
   close(options: CloseOptions): Promise<void>;
   close(): Promise<void>;
   close(options?: CloseOptions): Promise<void> {
-    const { drain, timeoutMs = this.#requests.defaultTimeoutMs } = captureCloseOptions(options);
+    const { drain, timeoutMs = this.#requests.defaultTimeoutMs } = captureOptions(
+      options,
+      closeRules,
+    );
     if (drain === true && this.#closePromise === null) {
       this.#drainPromise ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
       // Each caller needs a promise of its own, because a stack trace ends at a shared one.
@@ -275,12 +278,4 @@ export class Client extends Namespace {
     );
     this.#onClosed?.();
   }
-}
-
-/** `close` is often passed as a callback, and then receives a signal name, an event or a result. */
-function captureCloseOptions(given: unknown): CloseOptions {
-  if (!isRecord(given)) return {};
-  if ('drain' in given) return captureOptions<CloseOptions, keyof CloseOptions>(given, closeRules);
-  checkOptionNames(given, { names: ['drain'], mayBeOtherObject: true });
-  return {};
 }

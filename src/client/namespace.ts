@@ -19,10 +19,7 @@ import {
   listRules,
   lockRules,
   loopRules,
-  type OptionRules,
   readRules,
-  tryLockRules,
-  waitRules,
   watchRules,
 } from './arguments/options.ts';
 import type { PathPrefix } from './arguments/path-prefix.ts';
@@ -512,7 +509,7 @@ export class Namespace {
    * and `createNumbered`.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {
-    const captured = captureLockOptions(options, lockRules);
+    const captured = captureLockOptions(options);
     const action = `Cannot get the lock ${checkString(path, 'path')}`;
     return this.#waitExclusively(action, path, captured, (bounds) =>
       acquireLock(this.#lockQueueClient, path, { ...captured, ...bounds }),
@@ -558,7 +555,7 @@ export class Namespace {
    * @throws The same errors as `lock`.
    */
   async tryLock(path: string, options: LockOptions = {}): Promise<Lock | null> {
-    const captured = captureLockOptions(options, tryLockRules);
+    const captured = captureLockOptions(options);
     const action = `Cannot try the lock ${checkString(path, 'path')}`;
     return this.#withTimeout(action, captured, (bounds) =>
       tryLock(this.#lockQueueClient, path, { ...captured, ...bounds }),
@@ -608,7 +605,7 @@ export class Namespace {
     options: LockOptions,
     acquire: (options: LockOptions) => Promise<Lock>,
   ): Promise<Lock> {
-    const captured = captureLockOptions(options, lockRules);
+    const captured = captureLockOptions(options);
     const action = `Cannot get ${what} ${checkString(path, 'path')}`;
     return withQueueTimeout(this.#requests.deps, action, captured, (bounds) =>
       acquire({ ...captured, ...bounds }),
@@ -806,7 +803,7 @@ export class Namespace {
    */
   async wait(glob: string, from: number, options: WaitOptions = {}): Promise<Event> {
     const action = `Cannot wait for ${checkString(glob, 'glob')}`;
-    return this.#withTimeout(action, captureOptions(options, waitRules), (bounds) =>
+    return this.#withTimeout(action, captureOptions(options, callRules), (bounds) =>
       this.#watches.waitForFirstEvent(action, glob, from, bounds),
     );
   }
@@ -916,10 +913,7 @@ export class Namespace {
  * Validates and copies the options of a lock. The body is copied too, because it is written only
  * after the lease is granted.
  */
-function captureLockOptions(
-  options: LockOptions,
-  rules: OptionRules<keyof LockOptions>,
-): LockOptions {
-  const captured = captureOptions(options, rules);
+function captureLockOptions(options: LockOptions): LockOptions {
+  const captured = captureOptions(options, lockRules);
   return captured.body === undefined ? captured : { ...captured, body: copyBody(captured.body) };
 }

@@ -69,7 +69,7 @@ it.each(['watch', 'walk', 'follow'])(
   async (method) => {
     const { client, world } = begin();
     world.cluster.set('/a');
-    const { next, return: leave } = client[method]('/a', { from: 1 });
+    const { next, return: leave } = client[method]('/a', method === 'watch' ? { from: 1 } : {});
     expect(await next()).toMatchObject({ done: false });
     expect(await leave()).toMatchObject({ done: true });
   },

@@ -204,7 +204,7 @@ describe('close with drain', () => {
 
   it('ignores the argument of a callback', async () => {
     const { client } = begin();
-    await client.close({ timeout: 5, status: 200 });
+    await client.close({ ok: true, status: 200 });
     await expect(client.get('/a')).rejects.toMatchObject({ code: 'ERR_STOPPED' });
   });
 });

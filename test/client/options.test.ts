@@ -1,4 +1,4 @@
-// A condition that would be dropped is rejected before anything is sent. Other mistakes cause a warning.
+// A mistake in the options is rejected before anything is sent.
 import { beforeEach, describe, expect, it } from 'vitest';
 import { count, create, del, put, when } from '../../src/client/index.ts';
 import { collectWarnings } from './warnings.ts';
@@ -14,13 +14,13 @@ beforeEach(() => {
   warnings = collectWarnings();
 });
 
-describe('an option mistake that would drop a condition', () => {
+describe('a mistake in the options', () => {
   it.each([
     [(c) => c.transact({ compare: compares, ifTrue }), 'did you mean "compares"?'],
-    [(c) => c.transact({ checks: compares, ifTrue }), 'did you mean "compares"?'],
-    [(c) => c.transact({ compares: [], guard: compares[0], ifTrue }), 'did you mean "compares"?'],
+    [(c) => c.transact({ checks: compares, ifTrue }), 'the options are compares, ifTrue'],
+    [(c) => c.transact({ compares: [], guard: compares[0], ifTrue }), 'use a compare'],
     [(c) => c.transact({ success: ifTrue }), 'did you mean "ifTrue"?'],
-    [(c) => c.transact({ writes: ifTrue }), 'did you mean "ifTrue"?'],
+    [(c) => c.transact({ writes: ifTrue }), 'the options are compares, ifTrue'],
     [(c) => c.transact({ ifTrue, else: ifTrue }), 'did you mean "ifFalse"?'],
     [(c) => c.transact({ ifTrue }, { compares }), 'pass it in the first argument'],
     [(c) => c.transact({ ifTrue }, { guard: compares[0] }), 'use a compare'],
@@ -31,7 +31,7 @@ describe('an option mistake that would drop a condition', () => {
     [(c) => c.set('/a', '', { ifAbsent: 'yes' }), '"ifAbsent" must be true or false'],
     [(c) => c.set('/a', '', -1, { ifAbsent: true }), 'the guard -1 is the condition'],
     [(c) => c.delete('/a', -1, { ifRevision: 1 }), 'the guard -1 is the condition'],
-    [(c) => c.count('/a', 1, { gaurd: 0 }), 'did you mean "guard"?'],
+    [(c) => c.count('/a', 1, { gaurd: 0 }), 'use "guard"'],
     [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use "guard"'],
     [
       (c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }),
@@ -39,32 +39,17 @@ describe('an option mistake that would drop a condition', () => {
     ],
     [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
     [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
-    [() => del('/a', { rev: 1 }), 'did you mean "guard"?'],
+    [() => del('/a', { rev: 1 }), 'use "guard"'],
     [() => count('/a', 1, { ifAbsent: true }), 'use "guard"'],
-  ])('is rejected: %s', async (call, message) => {
-    const { client, node } = begin();
-    await expect(async () => call(client)).rejects.toThrow(message);
-    await settle();
-    expect(node.requests).toEqual([]);
-  });
-});
-
-it('rejects a schema that getJson cannot apply, instead of returning an unchecked value', async () => {
-  const { client } = begin();
-  await expect(client.getJson('/a', { schema: {} })).rejects.toThrow('must be a Standard Schema');
-});
-
-describe('any other option mistake', () => {
-  it.each([
     [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
-    [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass it to put()'],
-    [(c) => c.set('/a', '', -1, { ttl: 5 }), 'did you mean "lease"?'],
+    [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass a lease to put()'],
+    [(c) => c.set('/a', '', -1, { ttl: 5 }), 'pass the options in its place'],
     [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
     [(c) => c.createNumbered('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
     [(c) => c.createNumbered('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
     [(c) => c.get('/a', { colour: 'red', size: undefined }), 'the options are revision, local'],
     [(c) => c.count('/a', 1, { lease: 1 }), 'no option "lease"'],
-    [(c) => c.count('/a', 1, { ttl: 1 }), 'will not expire'],
+    [(c) => c.count('/a', 1, { ttl: 1 }), 'a duration with a unit'],
     [(c) => c.count('/a', 1, { expiresIn: 1 }), 'did you mean "ttl"?'],
     [() => count('/a', 1, { ttl: '1m' }), 'use client.count(path, delta, { ttl })'],
     [(c) => c.get('/a', { rev: 1 }), 'did you mean "revision"?'],
@@ -85,47 +70,35 @@ describe('any other option mistake', () => {
     [() => create('/a/', '', { Lease: 1 }), 'did you mean "lease"?'],
     [(c) => c.get('/a', { abortSignal: signal }), 'did you mean "signal"?'],
     [(c) => c.close({ drian: true }), 'did you mean "drain"?'],
-  ])('causes one warning: %s', async (call, message) => {
-    for (const { client, world } of [begin(), begin()]) {
-      world.cluster.set('/a', '1');
-      await call(client);
-    }
-    expect(warnings).toEqual([expect.stringContaining(message)]);
-  });
-
-  it('has no effect', async () => {
-    const { client } = begin();
-    const rev = await client.set('/a', 'old');
-    await client.set('/a', 'new');
-    expect((await client.get('/a', { rev })).text()).toBe('new');
-    expect((await client.lock('/l', { ttl: 5000 })).lease.lengthMs).toBe(10_000);
+    [(c) => c.createNumbered('/q/', '', { ttl: '1m' }), 'pass a "lease"'],
+    [(c) => c.delete('/a', { lease: 1 }), 'no option "lease"'],
+    [(c) => c.set('/a', '', { ifRev: undefined }), 'did you mean "ifRevision"?'],
+    [(c) => c.register('a', { host: 'h', port: 80 }), 'did you mean "address"?'],
+    [(c) => c.revision('SIGTERM'), 'not a string'],
+  ])('is rejected: %s', async (call, message) => {
+    const { client, node } = begin();
+    await expect(async () => call(client)).rejects.toThrow(message);
+    await settle();
+    expect(node.requests).toEqual([]);
   });
 });
 
-describe('a harmless extra argument or property', () => {
-  const settings = { name: 'app', port: 80, locale: 'de', locals: {}, retries: 3, release: '1.0' };
+it('rejects a schema that getJson cannot apply, instead of returning an unchecked value', async () => {
+  const { client } = begin();
+  await expect(client.getJson('/a', { schema: {} })).rejects.toThrow('must be a Standard Schema');
+});
 
-  it('only causes warnings in shared options or application settings', async () => {
+describe('valid options', () => {
+  it('may be absent, and may have other properties that are undefined', async () => {
     const { client } = begin();
-    const lease = await client.grant(5000, settings);
-    const shared = { ...settings, signal, timeoutMs: 1000, timeout: 5, lease, ttl: undefined };
-    const revision = await client.set('/a', 'x', 0, { ...shared, ifAbsent: true });
-    expect(await client.get('/a', shared)).toMatchObject({ lease: lease.id });
-    const watch = client.watch('/a', { ...shared, revision, from: revision });
-    expect((await watch.next()).value).toMatchObject({ revision });
-    const plan = { ...settings, ifTrue: [put('/b', '', shared)], undo: [del('/b')] };
-    expect(await client.transact(plan, shared)).toMatchObject({ succeeded: true });
-    expect(await client.lock('/l', shared)).toMatchObject({ lease });
-    expect(await client.register('a', { ...settings, address }, shared)).toMatchObject({
-      service: 'a',
-    });
-    expect(await client.get('/a', false)).not.toBeNull();
-    expect(warnings).toContainEqual(
-      expect.stringMatching(/^There is no option "retries", so it is ignored/),
-    );
+    const revision = await client.set('/a', 'old', { colour: undefined });
+    await client.set('/a', 'new');
+    expect((await client.get('/a', { revision, size: undefined })).text()).toBe('old');
+    for (const none of [undefined, null, false])
+      expect((await client.get('/a', none)).text()).toBe('new');
   });
 
-  it('is not made up by the library for valid options', async () => {
+  it('are passed on between the calls of the library', async () => {
     const { client } = begin();
     const bounds = { signal, timeoutMs: 1000 };
     const lease = await client.grant(5000, bounds);
@@ -147,36 +120,20 @@ describe('a harmless extra argument or property', () => {
     await client.deleteTree('/b', bounds);
     expect(warnings).toEqual([]);
   });
+});
 
-  it('is ignored by a method that has no such option', async () => {
-    const { client } = begin();
-    const shared = { lease: await client.grant(5000), signal };
-    expect(await client.count('/n', 1, shared)).toMatchObject({ value: 1 });
-    expect(await client.transact({ ifTrue }, shared)).toMatchObject({ succeeded: true });
-    expect(await client.register('a', { address, weight: 5 })).toMatchObject({ service: 'a' });
-  });
-
-  it.each(['SIGTERM', 7, 0, '', true, () => {}])('is ignored: %s', async (stray) => {
+describe('the argument of a method that is used as a callback', () => {
+  it.each(['SIGTERM', 7, new Event('abort'), { revision: 1 }])('is ignored: %s', async (stray) => {
     const { client } = begin();
     const lock = await client.lock('/l');
     await lock.release(stray);
     expect(await client.get(lock.path)).toBeNull();
-    await expect(client.revision(stray)).resolves.toBeGreaterThan(0);
+    await client.close(stray);
+    await expect(client.revision()).rejects.toMatchObject({ code: 'ERR_STOPPED' });
   });
 
   it('is ignored when map() passes it to del()', () => {
     expect(['/a', '/b'].map(del)).toEqual([del('/a'), del('/b')]);
     expect(() => del('/a', 1)).toThrow('not a number');
-  });
-
-  it('is ignored when a result or a handle is passed as the options', async () => {
-    const { client } = begin();
-    const lock = await client.lock('/l');
-    const created = await client.createNumbered('/q/', '', lock);
-    expect(await client.get(created.path, created)).toMatchObject({ lease: lock.lease.id });
-    expect(await client.count('/n', 1, await client.count('/n', 1))).toMatchObject({ value: 2 });
-    await client.register('a', { address });
-    const endpoint = (await client.service('a')).pick();
-    expect(await client.register('b', endpoint)).toMatchObject({ id: endpoint.id });
   });
 });

@@ -171,7 +171,7 @@ describe('a signal', () => {
     });
 
     it.each([
-      [{ signal: new AbortController(), timeoutMs: 50 }, 'not an AbortController'],
+      [{ signal: new AbortController() }, 'not an AbortController'],
       [{ signal: new EventTarget() }, 'must be an AbortSignal'],
     ])('is validated before anything starts: %#', async (options, message) => {
       const world = new World();

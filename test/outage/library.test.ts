@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import * as library from '../../src/client/connect/index.ts';
-import { collectWarnings } from '../client/warnings.ts';
 import { isNightly, isQuick, pickColumns } from '../support/scale.ts';
 import { lockRows } from './library/locks.ts';
 import { longLivedRows } from './library/long-lived.ts';
@@ -79,7 +78,6 @@ const selectRows = ({ name }: Column) =>
 
 function runRows(column: Column, seed: number, clientOptions: object): Promise<string[]> {
   const cluster = new SimulatedCluster(seed);
-  const warnings = collectWarnings();
   const clients = [];
   const createClient = (options = {}) => {
     clients.push(cluster.createClient({ ...clientOptions, ...options }));
@@ -101,7 +99,6 @@ function runRows(column: Column, seed: number, clientOptions: object): Promise<s
       letCallsStart: () => sleep(5 + cluster.prng.below(100) / 10),
     };
     const failures = await runColumn(rig, column, selectRows(column));
-    failures.push(...warnings.filter((text) => text.startsWith('There is no option')));
     await Promise.all(clients.map(({ client }) => client.close()));
     await sleep(0);
     const handleCount = clients.reduce((sum, { countHandles }) => sum + countHandles(), 0);

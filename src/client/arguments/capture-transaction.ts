@@ -1,24 +1,15 @@
 // Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
-import {
-  intendedOption,
-  isBytes,
-  isRecord,
-  limits,
-  noLease,
-  truncateForMessage,
-} from '../../base/index.ts';
+import { intendedOption, isBytes, isRecord, limits } from '../../base/index.ts';
 import { transactionBytes } from '../../protocol/native/index.ts';
 import type { Branches, Compare, Operation, Transaction } from '../data/transaction.ts';
 import type { CallOptions } from '../types.ts';
-import { warn } from '../warnings.ts';
 import { frameOverheadBytes, tooLargeError } from './arguments.ts';
 import {
-  asksForExpiry,
+  adviseCompare,
+  asksForTtl,
   callRules,
   captureOptions,
-  isCondition,
   type OptionRules,
-  useCompareAdvice,
 } from './options.ts';
 
 type TransactionPart = Compare | Operation;
@@ -30,22 +21,25 @@ type CapturedTransaction = {
   readonly callOptions: CallOptions;
 };
 
-const compareKinds: readonly unknown[] = ['changed', 'created', 'value', 'lease', 'exists'];
-const operationKinds: readonly unknown[] = ['set', 'delete', 'create', 'count', 'get'];
 const lists = ['compares', 'ifTrue', 'ifFalse'] as const;
 
-const isCompare = (part: unknown): boolean =>
-  isRecord(part) && compareKinds.includes(part['kind']) && 'path' in part;
+const transactionRules = {
+  names: lists,
+  explain: (name) => {
+    if (intendedOption(name, lists) !== null) return undefined;
+    if (intendedOption(name, callRules.names) !== null) return 'pass it in the second argument';
+    return adviseCompare(name);
+  },
+} as const satisfies OptionRules;
 
-/**
- * Returns true for a transaction operation. Watch events also have the kinds `set` and `delete`,
- * but unlike operations they have a revision.
- */
-const isOperation = (part: unknown): boolean =>
-  isRecord(part) &&
-  operationKinds.includes(part['kind']) &&
-  ('path' in part || 'prefix' in part) &&
-  !('revision' in part);
+const transactRules = {
+  ...callRules,
+  explain: (name) => {
+    if (intendedOption(name, lists) !== null) return 'pass it in the first argument';
+    if (name === 'lease' || asksForTtl(name)) return 'pass a lease to put() or create()';
+    return adviseCompare(name);
+  },
+} as const satisfies OptionRules;
 
 /** @throws TypeError, ERR_TOO_LARGE. */
 export function captureTransaction(
@@ -53,18 +47,17 @@ export function captureTransaction(
   transaction: Transaction,
   givenOptions: CallOptions,
 ): CapturedTransaction {
-  if (!transaction || isOperation(transaction) || isCompare(transaction)) {
+  if (!transaction || (isRecord(transaction) && 'kind' in transaction)) {
     throw new TypeError('Expected a transaction such as { compares: [...], ifTrue: [...] }');
   }
-  const given = captureOptions(transaction, { names: lists });
+  const given = captureOptions(transaction, transactionRules);
   const { compares = [], ifTrue = [], ifFalse = [] } = given;
   for (const name of lists) {
     if (given[name] === undefined || Array.isArray(given[name])) continue;
     throw new TypeError(`"${name}" must be an array, as in { ${name}: [...] }`);
   }
   const parts = [...compares, ...ifTrue, ...ifFalse];
-  const options = captureOptions(givenOptions, optionRulesFor(parts));
-  checkNothingIsIgnored(transaction, parts, options);
+  const options = captureOptions(givenOptions, transactRules);
   const sizeBytes = estimateTransactionSize(action, parts);
   const branches = {
     compares: compares.map(copyPart),
@@ -72,65 +65,6 @@ export function captureTransaction(
     ifFalse: ifFalse.map(copyPart),
   };
   return { branches, sizeBytes, callOptions: options };
-}
-
-/**
- * Returns the rules for the options of `transact`. Conditions and leases must be part of the
- * transaction, not options. A `ttl` option is tolerated if every new file has a lease.
- */
-const optionRulesFor = (parts: readonly TransactionPart[]): OptionRules<keyof CallOptions> => ({
-  ...callRules,
-  explainRejected: (name, value) => {
-    if (Array.isArray(value)) {
-      return ignoredParts(value, parts).some(isCompare)
-        ? 'pass it in the first argument'
-        : undefined;
-    }
-    return isCondition(name, value) && !parts.includes(value as TransactionPart)
-      ? useCompareAdvice
-      : undefined;
-  },
-  explainIgnored: (name) => {
-    const lacksLease = (part: TransactionPart): boolean =>
-      (part.kind === 'set' || part.kind === 'create') && part.lease === noLease;
-    return asksForExpiry(name) && parts.some(lacksLease)
-      ? 'pass it to put() or create()'
-      : undefined;
-  },
-});
-
-const ignoredParts = (values: readonly unknown[], parts: readonly unknown[]): unknown[] =>
-  values.filter((part) => !parts.includes(part));
-
-/**
- * Throws if an unknown property of the transaction holds its compares or one of its branches. Warns
- * about an option that belongs in the second argument.
- */
-function checkNothingIsIgnored(
-  transaction: Transaction,
-  parts: readonly TransactionPart[],
-  options: CallOptions,
-): void {
-  for (const [name, value] of Object.entries(transaction) as [string, unknown][]) {
-    if (!value || lists.some((list) => list === name)) continue;
-    const values = Array.isArray(value) ? value : [value];
-    const ignored = ignoredParts(values, parts);
-    let advice: string | undefined;
-    if (ignored.some(isCompare)) advice = 'did you mean "compares"?';
-    else if (transaction.ifTrue === undefined && ignored.some(isOperation)) {
-      advice = 'did you mean "ifTrue"?';
-    } else if (
-      transaction.ifFalse === undefined &&
-      values.some(isOperation) &&
-      intendedOption(name, lists) === 'ifFalse'
-    ) {
-      advice = 'did you mean "ifFalse"?';
-    } else if ((name === 'signal' || name === 'timeoutMs') && options[name] === undefined) {
-      warn(`A transaction has no "${name}", so it is ignored; pass it in the second argument`);
-    } else if (name === 'ifRevision' || name === 'ifAbsent') advice = useCompareAdvice;
-    if (advice !== undefined)
-      throw new TypeError(`A transaction has no "${truncateForMessage(name)}"; ${advice}`);
-  }
 }
 
 function estimateTransactionSize(action: string, parts: readonly TransactionPart[]): number {

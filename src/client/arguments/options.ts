@@ -1,23 +1,23 @@
 // Validates and copies the options of a call.
 // docs/reference/client-behaviour.md, "Arguments and options", states the rule.
-import { intendedOption, isAbortSignal, optionHint, truncateForMessage } from '../../base/index.ts';
-import { warn } from '../warnings.ts';
+import {
+  intendedOption,
+  isAbortSignal,
+  isRecord,
+  optionHint,
+  truncateForMessage,
+} from '../../base/index.ts';
 
 /** The options of one kind of method. */
 export type OptionRules<Name extends string = string> = {
   readonly names: readonly Name[];
-  /** Rejects every unknown property. Set for methods that have done so in every release. */
-  readonly isStrict?: true;
-  /** The method has no default timeout, so a number in place of the options must not be ignored. */
-  readonly waitsForever?: true;
-  /** Reports only the properties that resemble an option. */
-  readonly mayBeOtherObject?: true;
-  /** Common property names that only resemble an option, and so are never rejected. */
-  readonly unrelatedNames?: readonly string[];
-  /** Returns advice if the property is a condition that the method cannot apply. It is rejected. */
-  readonly explainRejected?: (name: string, value: unknown) => string | undefined;
-  /** Returns advice if the property asks for anything else that the method cannot do. It causes a warning. */
-  readonly explainIgnored?: (name: string, value: unknown) => string | undefined;
+  /**
+   * The method is often passed as a listener or to `then`, and then receives a signal name, an event or a result. Of
+   * those, only a property that resembles an option is rejected.
+   */
+  readonly mayBeCallback?: true;
+  /** Returns advice for an unknown property, if there is any better than the nearest option. */
+  readonly explain?: (name: string) => string | undefined;
 };
 
 /** Fails to compile if `Options` gains an option that the rules do not name, which would be dropped. */
@@ -38,139 +38,52 @@ const flags: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The conditions, credentials and TLS settings. A mistake in one of these is rejected. Any other
- * mistake only causes a warning, because programs that contain it have always run.
- */
-const protectedOptions: ReadonlySet<string> = new Set([
-  ...['ifAbsent', 'ifRevision', 'guard', 'compares', 'clusterName', 'lineage'],
-  ...['secret', 'tls', 'caFile', 'certFile', 'keyFile'],
-]);
-
-/**
- * Returns a copy of the known options in `given`, so that the caller may change or reuse the object afterwards.
+ * Returns a copy of the options in `given`, so that the caller may change or reuse the object afterwards.
  *
- * @throws TypeError if a condition, a credential or TLS would be dropped.
+ * @throws TypeError for an unknown option, an invalid flag or signal, or anything else in place of the options.
  */
 export function captureOptions<Options extends object, Name extends string>(
   given: Options | undefined,
   rules: OptionRules<Name> & AllOptionsNamed<NoInfer<Options>, NoInfer<Name>>,
 ): Options {
   const captured: Record<string, unknown> = {};
-  if (given === undefined || isStrayArgument(given, rules)) return captured as Options;
-  checkIsOptions(given, rules);
-  if (typeof given !== 'object') return captured as Options;
+  // Programs write `isUrgent && { timeoutMs }`.
+  if ((given ?? false) === false) return captured as Options;
+  if (rules.mayBeCallback && !isRecord(given)) return captured as Options;
+  if (!rules.mayBeCallback) checkIsOptions(given, rules);
+  checkOptionNames(given as Options, rules);
   for (const name of rules.names) {
     const value = (given as Properties)[name];
     if (value === undefined) continue;
     if (name === 'signal' && value) checkSignal(value);
-    captured[name] = flags.has(name) ? toFlag(name, value) : value;
+    if (flags.has(name)) checkFlag(name, value);
+    captured[name] = value;
   }
-  checkOptionNames(given, rules);
   return captured as Options;
 }
 
-/**
- * Warns about each unknown property of `given`.
- *
- * @throws TypeError if a condition, a credential or TLS would be dropped.
- */
+/** @throws TypeError if `given` has an unknown property. */
 export function checkOptionNames(given: object, rules: OptionRules): void {
   const { names } = rules;
   for (const name of Object.keys(given)) {
     if (names.includes(name)) continue;
-    const mistake = rules.isStrict
-      ? { advice: optionHint(name, names), isFatal: true }
-      : (findMistake(name, given as Properties, rules) ??
-        findUnknown(name, given as Properties, rules));
-    if (mistake === null) continue;
-    const problem = `There is no option "${truncateForMessage(name)}"`;
-    if (mistake.isFatal) throw new TypeError(`${problem}; ${mistake.advice}`);
-    warn(`${problem}, so it is ignored; ${mistake.advice}`);
+    // A condition is undefined if the file was missing. Ignoring it would make the write unconditional.
+    if ((given as Properties)[name] === undefined && !isCondition(name)) continue;
+    if (rules.mayBeCallback && intendedOption(name, names) === null) continue;
+    const advice = rules.explain?.(name) ?? optionHint(name, names);
+    throw new TypeError(`There is no option "${truncateForMessage(name)}"; ${advice}`);
   }
 }
 
-/** Returns `null` if there is no specific advice for the property `name`. */
-function findMistake(
-  name: string,
-  given: Properties,
-  { explainIgnored, names, explainRejected, unrelatedNames }: OptionRules,
-): { readonly advice: string; readonly isFatal: boolean } | null {
-  if (unrelatedNames?.includes(name) || isFieldOfResult(name, given)) return null;
-  const value = given[name];
-  if (value === undefined || value === null) return null;
-  const intended = intendedOption(name, names);
-  // `false` asks for the default, except where the default is to keep a lease alive or to wait.
-  if (value === false && intended !== 'keep' && name !== 'wait') return null;
-  if (intended !== null) {
-    if (given[intended] !== undefined) return null;
-    const isTtl = intended === 'lease' && /^ttl/i.test(name);
-    const more = isTtl
-      ? ' The file does not expire; only set(path, value, { ttl }) takes a time.'
-      : '';
-    return {
-      advice: `did you mean "${intended}"?${more}`,
-      isFatal: protectedOptions.has(intended),
-    };
-  }
-  const rejection = explainRejected?.(name, value);
-  const advice = rejection ?? explainIgnored?.(name, value);
-  return advice === undefined ? null : { advice, isFatal: rejection !== undefined };
-}
-
-/** Returns `null` if the property has no value, or `given` is not meant as options, as when a method is a callback. */
-function findUnknown(
-  name: string,
-  given: Properties,
-  { mayBeOtherObject, names }: OptionRules,
-): { readonly advice: string; readonly isFatal: false } | null {
-  const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(given) ?? given) === null;
-  const isResult =
-    'leftMs' in given ||
-    ['revision', 'at'].some((key) => key in given && isFieldOfResult(key, given));
-  // A transaction's own check explains these.
-  if (names.includes('compares') && callOptionNames.some((known) => known === name)) return null;
-  if (mayBeOtherObject || !isPlain || isResult || (given[name] ?? null) === null) return null;
-  return { advice: `the options are ${names.join(', ')}`, isFatal: false };
-}
-
-/** The `revision` of a file, an event or another result describes it, and is not a request for that revision. */
-const isFieldOfResult = (name: string, given: Properties): boolean =>
-  (name === 'revision' || name === 'at') &&
-  ['path', 'body', 'value', 'file', 'kind', 'succeeded'].some((field) => field in given);
-
-/** The options that a bare number or string in place of the options object could be meant as. */
-const bareOptions: Readonly<Record<string, readonly string[]>> = {
-  number: ['revision', 'from', 'lease', 'guard', 'lengthMs', 'port', 'waitMs'],
-  string: ['tag', 'body', 'after', 'uri', 'address'],
-};
-
-/**
- * Returns true if `given` is neither an options object nor a plausible option value, and can be
- * ignored. Programs write `isUrgent && { timeoutMs }`, and pass methods as callbacks, as in
- * `process.on('SIGTERM', lease.revoke)`.
- */
-function isStrayArgument(given: unknown, rules: OptionRules): boolean {
-  if (!given) return true;
-  if (typeof given === 'object' || rules.isStrict) return false;
-  if (typeof given === 'number' && rules.waitsForever) return false;
-  return !bareOptions[typeof given]?.some((name) => rules.names.includes(name));
-}
-
-/** Reports a value that was passed in place of the options. */
-function checkIsOptions(given: unknown, { isStrict, names }: OptionRules): void {
+function checkIsOptions(given: unknown, { names }: OptionRules): void {
   if (typeof given !== 'object' || Array.isArray(given)) {
     const actual = Array.isArray(given) ? 'an array' : `a ${typeof given}`;
-    const message = `Expected an object such as { ${names.join(', ')} }, not ${actual}`;
-    const mayBeCondition = names.includes(typeof given === 'number' ? 'guard' : 'compares');
-    if (isStrict || mayBeCondition) throw new TypeError(message);
-    warn(`${message}, which is ignored`);
-  } else if (isAbortSignal(given) && !('signal' in (given as object))) {
-    warn('Expected options, not an AbortSignal, which is ignored; did you mean { signal }?');
-  } else if (typeof (given as Properties)['leftMs'] === 'function' && names.includes('lease')) {
-    const message = 'Expected options, not a lease';
-    if (isStrict) throw new TypeError(`${message}; did you mean { lease }?`);
-    warn(`${message}, which is ignored; did you mean { lease }?`);
+    throw new TypeError(`Expected an object such as { ${names.join(', ')} }, not ${actual}`);
   }
+  if (isAbortSignal(given))
+    throw new TypeError('Expected options, not an AbortSignal; did you mean { signal }?');
+  if (typeof (given as Properties)['leftMs'] === 'function' && names.includes('lease'))
+    throw new TypeError('Expected options, not a lease; did you mean { lease }?');
 }
 
 function checkSignal(value: unknown): void {
@@ -181,16 +94,10 @@ function checkSignal(value: unknown): void {
   throw new TypeError(`The signal must be an AbortSignal, not ${actual}`);
 }
 
-/** Converts an option to a boolean, and reports an ambiguous value such as the truthy string "false". */
-function toFlag(name: string, value: unknown): boolean | null {
-  if (value === null) return null;
-  if (!value) return false;
-  if (value === true || value === 1 || value === 'true' || value === '1') return true;
+function checkFlag(name: string, value: unknown): void {
+  if (typeof value === 'boolean' || value === null) return;
   const actual = typeof value === 'string' ? `"${truncateForMessage(value)}"` : `a ${typeof value}`;
-  const message = `The option "${name}" must be true or false, not ${actual}`;
-  if (protectedOptions.has(name)) throw new TypeError(message);
-  warn(`${message}; it is taken as true`);
-  return true;
+  throw new TypeError(`The option "${name}" must be true or false, not ${actual}`);
 }
 
 // The options that each kind of method accepts.
@@ -198,54 +105,42 @@ function toFlag(name: string, value: unknown): boolean | null {
 const callOptionNames = ['signal', 'timeoutMs'] as const;
 const freshness = ['revision', 'local', 'atLeast'] as const;
 
-/** Whether the property asks for a conditional write. A guard of -1 is no condition. */
-export function isCondition(name: string, value: unknown): boolean {
-  if (name === 'guard') return value !== -1;
-  return (
-    /^(if[A-Z_]|compares?$)/.test(name) ||
-    intendedOption(name, ['ifAbsent', 'ifRevision', 'guard']) !== null
-  );
-}
+/** Returns true if the option name asks for a conditional write. */
+export const isCondition = (name: string): boolean =>
+  /^(if[A-Z_]|compares?$)/.test(name) ||
+  intendedOption(name, ['ifAbsent', 'ifRevision', 'guard']) !== null;
 
-/**
- * Returns true if the option name asks for expiry, such as `ttl`. `lease` is exempt, because
- * programs share one options object with the methods that accept it.
- */
-export const asksForExpiry = (name: string): boolean =>
-  name !== 'lease' && intendedOption(name, ['lease']) !== null;
+/** Returns true if the option name asks for a time to live. */
+export const asksForTtl = (name: string): boolean =>
+  intendedOption(name, ['ttl', 'ttlMs']) !== null;
 
 const compareAdvice = 'a compare in a transaction, such as when.changed() or when.absent()';
-export const useCompareAdvice = `use ${compareAdvice}`;
 
-/** Returns advice for an unsupported condition option on an operation that accepts `guard`. */
-export const adviseOnCondition = (name: string, value: unknown): string | undefined =>
-  isCondition(name, value) ? `use "guard", or ${compareAdvice}` : undefined;
+/** Returns advice for a condition on a call that accepts none. */
+export const adviseCompare = (name: string): string | undefined =>
+  isCondition(name) ? `use ${compareAdvice}` : undefined;
 
-/**
- * Returns advice for an unsupported option of `createNumbered`. `ifAbsent` is tolerated, because a
- * numbered file is always new.
- */
-export const creationAdvice = (name: string, value: unknown): string | undefined =>
-  name !== 'ifAbsent' && isCondition(name, value) ? useCompareAdvice : undefined;
+/** Returns advice for an unsupported condition on a call that accepts `guard`. */
+export const adviseGuard = (name: string): string | undefined =>
+  isCondition(name) ? `use "guard", or ${compareAdvice}` : undefined;
+
+/** Returns advice for a time to live on a call that accepts `lease`. */
+export const adviseLease = (name: string): string | undefined =>
+  asksForTtl(name) ? 'pass a "lease", or use set(path, value, { ttl })' : undefined;
 
 export const callRules = { names: callOptionNames } as const satisfies OptionRules;
 
-export const waitRules = {
-  names: callOptionNames,
-  waitsForever: true,
-} as const satisfies OptionRules;
+export const releaseRules = { ...callRules, mayBeCallback: true } as const satisfies OptionRules;
 
 export const loopRules = { names: ['signal'] } as const satisfies OptionRules;
 
 export const readRules = {
   names: [...freshness, ...callOptionNames],
-  unrelatedNames: ['locale', 'locals'],
 } as const satisfies OptionRules;
 
 export const listRules = {
-  ...readRules,
   names: ['after', 'limit', ...readRules.names],
-  explainIgnored: (name) =>
+  explain: (name) =>
     name === 'offset' ? 'use "after" with the last item of the previous page' : undefined,
 } as const satisfies OptionRules;
 
@@ -253,30 +148,27 @@ export const watchRules = {
   names: ['from', 'to', 'previous', 'signal'],
 } as const satisfies OptionRules;
 
-export const writeRules = {
-  names: ['ifAbsent', 'ifRevision', 'guard', 'lease', ...callOptionNames],
-  isStrict: true,
+export const deleteRules = {
+  names: ['ifRevision', 'guard', ...callOptionNames],
 } as const satisfies OptionRules;
 
 export const setRules = {
-  names: ['ttl', 'ttlMs', ...writeRules.names],
-  isStrict: true,
+  names: ['ttl', 'ttlMs', 'ifAbsent', 'lease', ...deleteRules.names],
 } as const satisfies OptionRules;
 
 export const createRules = {
   names: ['lease', ...callOptionNames],
-  explainRejected: creationAdvice,
+  explain: (name) => adviseCompare(name) ?? adviseLease(name),
 } as const satisfies OptionRules;
 
 export const countRules = {
   names: ['guard', 'ttl', 'ttlMs', ...callOptionNames],
-  explainRejected: adviseOnCondition,
+  explain: adviseGuard,
 } as const satisfies OptionRules;
 
 export const windowRules = {
   names: ['ttl', 'ttlMs', ...callOptionNames],
-  explainRejected: (name, value) =>
-    name === 'guard' || isCondition(name, value) ? useCompareAdvice : undefined,
+  explain: adviseCompare,
 } as const satisfies OptionRules;
 
 export const grantRules = { names: ['keep', ...callOptionNames] } as const satisfies OptionRules;
@@ -287,36 +179,32 @@ export const campaignRules = {
 
 export const lockRules = { names: [...campaignRules.names, 'body'] } as const satisfies OptionRules;
 
-/** `tryLock` never waits, so a `wait` property is ignored. */
-export const tryLockRules = {
-  ...lockRules,
-  unrelatedNames: ['wait'],
-} as const satisfies OptionRules;
-
 export const leadRules = {
   names: ['lengthMs', 'onRetry', 'signal'],
-  isStrict: true,
 } as const satisfies OptionRules;
 
 export const deleteTreeRules = {
   names: ['guard', 'onProgress', ...callOptionNames],
-  isStrict: true,
 } as const satisfies OptionRules;
 
-export const drainRules = { names: ['timeoutMs'] } as const satisfies OptionRules;
+export const drainRules = {
+  names: ['timeoutMs'],
+  mayBeCallback: true,
+} as const satisfies OptionRules;
 
-export const closeRules = { names: ['drain', 'timeoutMs'] } as const satisfies OptionRules;
+export const closeRules = {
+  names: ['drain', 'timeoutMs'],
+  mayBeCallback: true,
+} as const satisfies OptionRules;
 
 export const keysRules = {
   names: ['form', 'start', 'skip'],
-  isStrict: true,
 } as const satisfies OptionRules;
 
 export const serviceRules = { names: ['tag', ...callOptionNames] } as const satisfies OptionRules;
 
 export const configRules = {
   names: ['onError', 'local', 'cacheFile', ...callOptionNames],
-  waitsForever: true,
 } as const satisfies OptionRules;
 
 export const configChangesRules = { names: ['signal', 'skipEqual'] } as const satisfies OptionRules;
@@ -336,7 +224,6 @@ export const instanceRules = {
     'lengthMs',
     'portTaken',
   ],
-  unrelatedNames: ['stage', 'stats'],
 } as const satisfies OptionRules;
 
 export const disconnectRules = {

@@ -1,17 +1,18 @@
-import { errorMessage, limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
+import { limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
 import type { CallOptions, CountOptions, WindowOptions } from '../types.ts';
-import { warn } from '../warnings.ts';
 import { checkInteger, checkLeaseLength } from './arguments.ts';
 import {
+  asksForTtl,
+  callRules,
   captureOptions,
   countRules,
   createRules,
+  deleteRules,
   isCondition,
   type OptionRules,
   setRules,
   windowRules,
-  writeRules,
 } from './options.ts';
 
 /** The condition of a write. Pass at most one; by default the write is unconditional. */
@@ -75,15 +76,10 @@ export function parseCountOptions(given: CountOptions): {
 } {
   const { guard, ttl, ttlMs = null, ...options } = captureOptions(given, countRules);
   const parsed = { guard: checkInteger(guard ?? -1, 'guard'), options };
-  const hasTtl = (ttl ?? false) !== false;
-  try {
-    if (hasTtl && ttlMs !== null) throw new TypeError('Pass only one of "ttl", "ttlMs"');
-    if (hasTtl) return { ...parsed, ttlMs: parseTtl(ttl) };
+  if ((ttl ?? null) === null)
     return { ...parsed, ttlMs: ttlMs === null ? null : checkLeaseLength(ttlMs, 'ttlMs') };
-  } catch (error) {
-    warn(`A counter will not expire, because its time to live is invalid. ${errorMessage(error)}`);
-    return { ...parsed, ttlMs: null };
-  }
+  if (ttlMs !== null) throw new TypeError('Pass only one of "ttl", "ttlMs"');
+  return { ...parsed, ttlMs: parseTtl(ttl) };
 }
 
 /** Parses the options of `Namespace.countInWindow`. */
@@ -118,7 +114,7 @@ function parseTtl(ttl: unknown): number {
  */
 export function parseWriteArguments(
   given: readonly [(SetOptions | number)?, LeaseOptions?],
-  rules: OptionRules = writeRules,
+  rules: OptionRules = deleteRules,
 ): WriteArguments {
   const [first, options = {}] = given;
   if (first === undefined) {
@@ -128,7 +124,7 @@ export function parseWriteArguments(
   }
   if (typeof first !== 'object' || first === null) {
     const guard = checkInteger(first, 'guard');
-    return { guard, ifRevision: null, options: optionsAfterGuard(guard, options) };
+    return { guard, ifRevision: null, options: optionsAfterGuard(guard, options, rules) };
   }
   if (given[1] !== undefined) return parseWriteArguments([{ ...options, ...first }], rules);
   const { ifAbsent, ifRevision, guard, ...rest } = captureOptions(first, rules);
@@ -147,16 +143,16 @@ export function parseWriteArguments(
   return revision === 0 ? guarded(0) : { guard: -1, ifRevision: revision, options: rest };
 }
 
-/**
- * Validates the options that follow a numeric guard. Rejects a condition among them, which would be
- * ignored, unless it repeats the guard.
- */
-function optionsAfterGuard(guard: number, options: LeaseOptions): LeaseOptions {
-  return captureOptions(options, {
-    names: createRules.names,
-    explainRejected: (name, value) =>
-      isCondition(name, value) && value !== guard && !(name === 'ifAbsent' && guard === 0)
+/** Validates the options that follow a numeric guard, which include neither a condition nor a time to live. */
+const optionsAfterGuard = (
+  guard: number,
+  options: LeaseOptions,
+  rules: OptionRules,
+): LeaseOptions =>
+  captureOptions(options, {
+    names: rules === setRules ? createRules.names : callRules.names,
+    explain: (name) =>
+      isCondition(name) || (rules === setRules && asksForTtl(name))
         ? `the guard ${guard} is the condition of this write: pass the options in its place`
         : undefined,
   });
-}

@@ -2,7 +2,7 @@
 import { limits } from '../../base/index.ts';
 import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
 import { checkInteger } from '../arguments/arguments.ts';
-import { captureOptions, configChangesRules, waitRules } from '../arguments/options.ts';
+import { callRules, captureOptions, configChangesRules } from '../arguments/options.ts';
 import type { PathPrefix } from '../arguments/path-prefix.ts';
 import { bindMethods } from '../bind-methods.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
@@ -232,7 +232,7 @@ class OpenConfig<Value> {
   async waitForRevision(revision: number, options: WaitOptions = {}): Promise<Value> {
     const { deps, feed, live, path } = this.#parts;
     const action = `Cannot wait for revision ${checkInteger(revision, 'revision')} of ${path}`;
-    await withTimeout(deps.clock, action, captureOptions(options, waitRules), ({ signal }) =>
+    await withTimeout(deps.clock, action, captureOptions(options, callRules), ({ signal }) =>
       feed.catchUp(revision, signal),
     );
     if (live.error !== null) throw live.error;

@@ -48,30 +48,12 @@ export const connectOptionNames = [
   'failFast',
 ] as const;
 
+const connectRules = { names: connectOptionNames } as const satisfies OptionRules;
 const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfies OptionRules;
 
 /** Validates and copies the options of `connect`. @throws TypeError. */
 function captureConnectOptions(given: ConnectOptions): ConnectOptions {
-  const { addresses, uri } = given;
-  const names = connectOptionNames;
-  // Objects with application settings often have a `url` or an `address`. These are reported as
-  // mistakes only if neither `uri` nor `addresses` is given.
-  const hasAddress = uri !== undefined || addresses !== undefined;
-  const unrelatedNames = [
-    'timeoutMs',
-    'secrets',
-    'clients',
-    ...(hasAddress ? ['url', 'address'] : []),
-  ];
-  // A misnamed TLS option is harmless only if TLS is already on, through `tls` or a `doozers:` URI.
-  // So treat `tls: false` as unset for this check.
-  const tls = given.tls || (typeof uri === 'string' && uri.startsWith('doozers:')) || undefined;
-  checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelatedNames });
-  const options = captureOptions(given, {
-    names,
-    unrelatedNames: Object.keys(given),
-    mayBeOtherObject: true,
-  });
+  const options = captureOptions(given, connectRules);
   return { ...options, ...(options.lineage && { lineage: { ...options.lineage } }) };
 }
 
@@ -82,6 +64,7 @@ function captureConnectOptions(given: ConnectOptions): ConnectOptions {
 export function mergeArguments(first: ConnectOptions, second: unknown): ConnectOptions {
   const options = captureConnectOptions(first);
   if (typeof second !== 'object' || second === null) return options;
+  checkOptionNames(second, connectRules);
   // In a settings object, `false` and `null` stand for the default.
   const isSet = ([name, value]: [string, unknown]): boolean =>
     value !== false && (value !== null || name === 'sessionLengthMs');

@@ -1,4 +1,4 @@
-import { ClusterError, type LeaseId, noLease } from '../../base/index.ts';
+import { ClusterError, intendedOption, type LeaseId, noLease } from '../../base/index.ts';
 import { sequencePath } from '../../core/paths/index.ts';
 import {
   type NativeCompare,
@@ -10,10 +10,11 @@ import {
 } from '../../protocol/native/index.ts';
 import { checkInteger, checkString, copyBody } from '../arguments/arguments.ts';
 import {
-  adviseOnCondition,
-  asksForExpiry,
+  adviseCompare,
+  adviseGuard,
+  adviseLease,
+  asksForTtl,
   captureOptions,
-  creationAdvice,
   type OptionRules,
 } from '../arguments/options.ts';
 import { isArrayCallback } from '../bind-methods.ts';
@@ -134,24 +135,23 @@ type WriteTerms = {
 
 const putRules = {
   names: ['guard', 'ifAbsent', 'lease'],
-  explainRejected: adviseOnCondition,
+  explain: (name) =>
+    intendedOption(name, ['ifAbsent']) ? undefined : (adviseGuard(name) ?? adviseLease(name)),
 } as const satisfies OptionRules;
 const delRules = {
   names: ['guard'],
-  explainRejected: adviseOnCondition,
-  explainIgnored: (name) => (name === 'recursive' ? 'del() deletes one file' : undefined),
+  explain: (name) => (name === 'recursive' ? 'del() deletes one file' : adviseGuard(name)),
 } as const satisfies OptionRules;
 const createRules = {
   names: ['lease'],
-  explainRejected: creationAdvice,
+  explain: (name) => adviseCompare(name) ?? adviseLease(name),
 } as const satisfies OptionRules;
 const countRules = {
   names: ['guard'],
-  explainRejected: adviseOnCondition,
-  explainIgnored: (name) =>
-    asksForExpiry(name)
+  explain: (name) =>
+    asksForTtl(name)
       ? 'a transaction cannot make a counter expire; use client.count(path, delta, { ttl })'
-      : undefined,
+      : adviseGuard(name),
 } as const satisfies OptionRules;
 
 const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>

@@ -1,6 +1,5 @@
 import {
   ClusterError,
-  isRecord,
   type LeaseId,
   leaseId,
   noLease,
@@ -8,7 +7,7 @@ import {
 } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
-import { callRules, captureOptions } from '../arguments/options.ts';
+import { captureOptions, releaseRules } from '../arguments/options.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { CallOptions } from '../types.ts';
 import type { RenewableLease } from './keep-alives.ts';
@@ -122,9 +121,7 @@ export class HeldLease implements Lease, RenewableLease {
   }
 
   async release(options: CallOptions = {}): Promise<void> {
-    // When `release` is used as an event listener or a `then` callback, its argument is not an
-    // options object, so ignore it.
-    const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
+    const bounds = captureOptions(options, releaseRules);
     this.markLost('released');
     if (mayBeReissued(this)) return;
     await this.#deps.release(this.id, bounds).catch(rethrowAsPartial);

@@ -25,11 +25,9 @@ export const unknownOwnAddresses: OwnAddresses = {
  * @throws TypeError.
  */
 export function followInstanceAddress(instance: unknown, own: OwnAddresses): () => string {
-  const { address, host, port } = isRecord(instance) ? instance : {};
+  const { address, port } = isRecord(instance) ? instance : {};
   if (address === undefined && port === undefined)
     throw new TypeError('Cannot register: the instance needs a "port", or an "address" as IP:PORT');
-  if (address === undefined && host !== undefined)
-    throw new TypeError('There is no option "host"; did you mean "address"?');
   const whole = typeof address === 'string' ? normaliseInstanceAddress(address) : null;
   const listening = whole ?? joinHostAndPort(address, port);
   const all = own.listReachable(listening);

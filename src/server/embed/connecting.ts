@@ -1,4 +1,3 @@
-import { intendedOption } from '../../base/index.ts';
 import { type Client, connect } from '../../client/connect/index.ts';
 import { formatUri } from '../../client/discovery/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
@@ -8,7 +7,11 @@ import type { ClientOfNode } from './types.ts';
 
 /** Returns the certificate files of a node, or the CAs of its authority in their place. */
 function toClientTls({ tls }: EmbeddedNodeConfig): TlsFiles | false {
-  if (tls === null || !('authority' in tls)) return tls ?? false;
+  if (tls === null) return false;
+  if (!('authority' in tls)) {
+    const own = 'certFile' in tls && { certFile: tls.certFile, keyFile: tls.keyFile };
+    return { ...own, ...(tls.caFile !== undefined && { caFile: tls.caFile }) };
+  }
   return { caFile: formatInlineAuthorities(tls.authority.trusted) };
 }
 
@@ -23,11 +26,11 @@ export async function connectTo(
   options: ClientOfNode,
 ): Promise<Client> {
   const { clusterName, secrets } = config;
-  // Detects a misspelt `secret` option. Adding the nodes' secret as a default would hide the
-  // mistake from `connect` and give the client write permission.
-  const namesSecret = (name: string): boolean =>
-    name !== 'secrets' && intendedOption(name, ['secret']) !== null;
-  const hasOwnSecret = Object.keys(options ?? {}).some(namesSecret);
-  const secret = hasOwnSecret ? {} : { secret: secrets.rw };
-  return connect({ addresses, clusterName, ...secret, tls: toClientTls(config), ...options });
+  return connect({
+    addresses,
+    clusterName,
+    secret: secrets.rw,
+    tls: toClientTls(config),
+    ...options,
+  });
 }

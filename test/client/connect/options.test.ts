@@ -1,6 +1,5 @@
-import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { connect, parseUri } from '../../../src/client/connect/index.ts';
+import { connect } from '../../../src/client/connect/index.ts';
 import { FakeCluster } from '../fake-cluster.ts';
 import { connected, serve } from '../fake-server.ts';
 
@@ -8,6 +7,8 @@ describe('the options of connect()', () => {
   it.each([
     [{ ssl: true }, 'There is no option "ssl"; did you mean "tls"?'],
     [{ ssl: true, tls: false }, 'did you mean "tls"?'],
+    [{ timeout: 1 }, 'did you mean "requestTimeoutMs"?'],
+    [{ url: 'a:1' }, 'did you mean "uri"?'],
     [{ TLS: true }, 'did you mean "tls"?'],
     [{ caFile: 'ca.pem' }, 'did you mean "tls"?'],
     [{ tls: { ca: 'PEM' } }, 'did you mean "caFile"?'],
@@ -22,6 +23,7 @@ describe('the options of connect()', () => {
 
   it.each([
     [{ tls: true }, 'with TLS it must begin with "doozers:?"'],
+    [{ keepAlive: false }, 'no option "keepAlive"'],
     [{ secrt: 'x' }, 'did you mean "secret"?'],
     [{ ssl: true }, 'did you mean "tls"?'],
   ])('are rejected as a second argument: %j', async (options, message) => {
@@ -37,17 +39,7 @@ describe('the options of connect()', () => {
     });
   });
 
-  it('cause a process warning if a timeout is misnamed', async () => {
-    const { address } = await serve(new FakeCluster());
-    const warned = once(process, 'warning');
-    await (await connect({ uri: address, timeout: 1 })).close();
-    expect((await warned)[0]).toMatchObject({
-      name: 'DoozerWarning',
-      message: 'There is no option "timeout", so it is ignored; did you mean "requestTimeoutMs"?',
-    });
-  });
-
-  it.each([0, {}, { tls: false, port: 80, openTimeoutMs: null }])(
+  it.each([0, {}, { tls: false, port: undefined, openTimeoutMs: null }])(
     'are unaffected by the harmless second argument %j',
     async (extra) => {
       const { address, node } = await serve(new FakeCluster());
@@ -56,15 +48,6 @@ describe('the options of connect()', () => {
       expect(node.hellos).toBe(1);
     },
   );
-
-  it('may include unknown properties that are harmless', async () => {
-    const { address, node } = await serve(new FakeCluster());
-    const uri = `doozer:?ca=${address}`;
-    const settings = { url: 'https://app.example', port: 80, password: 'x', ssl: false };
-    for (const options of [{ ...settings, uri, timeoutMs: 5 }, parseUri(uri)]) {
-      expect(await (await connected(options)).self()).toBe(node.id);
-    }
-  });
 
   it('are copied when connect() is called, so later changes have no effect', async () => {
     const { address, node } = await serve(new FakeCluster());

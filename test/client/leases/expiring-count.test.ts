@@ -161,10 +161,8 @@ it.each([
   [{ ttl: '2d' }, 'from "1s" to "24h"'],
   [{ ttlMs: 5 }, 'ttlMs'],
   [{ ttl: '1m', ttlMs: 5000 }, 'only one of'],
-])('ignores %j with a warning, as earlier releases did', async (options, message) => {
-  const warnings = collectWarnings();
+])('rejects %j, and counts nothing', async (options, message) => {
   const { client } = await connect();
-  await client.count('/n', 1, options);
-  expect((await client.get('/n')).lease).toBe(0);
-  expect(warnings).toEqual([expect.stringMatching(message)]);
+  await expect(client.count('/n', 1, options)).rejects.toThrow(message);
+  expect(await client.get('/n')).toBeNull();
 });
