@@ -75,7 +75,7 @@ export class Client extends Namespace {
   readonly #onClosed: (() => void) | undefined;
   readonly #ownAddresses: OwnAddresses;
   readonly #hasAbortListener: ClientDeps['hasAbortListener'];
-  #drainPromise: Promise<void> | null = null;
+  #stopPromise: Promise<void> | null = null;
   #closePromise: Promise<void> | null = null;
 
   constructor(deps: ClientDeps, options: ClientOptions) {
@@ -229,26 +229,29 @@ export class Client extends Namespace {
   }
 
   /**
-   * Closes the client. Pending requests fail with ERR_STOPPED, or with ERR_OUTCOME_UNKNOWN if they
-   * are writes that were sent. The session and the leases that the client keeps alive are revoked,
-   * and the connection is closed. Waits at most half a second for
-   * the revocations; otherwise the leases expire on their own. With `drain`, pending work may
-   * finish first. The call is idempotent.
+   * Closes the client. First it aborts the `lost` signal of each function under `withLock` and each
+   * task of `lead`, and keeps their locks until they have returned, unless you pass `force`. Inside
+   * such a function, the call waits only for the others, and the client closes when the function returns.
+   *
+   * Pending requests then fail with ERR_STOPPED, or with ERR_OUTCOME_UNKNOWN if they are writes that
+   * were sent. The session and the leases that the client keeps alive are revoked, and the connection
+   * is closed. Waits at most half a second for the revocations; otherwise the leases expire on their
+   * own. With `drain`, pending work may finish first. The call is idempotent.
    */
   close(options: CloseOptions): Promise<void>;
   close(): Promise<void>;
   close(options?: CloseOptions): Promise<void> {
-    const { drain, timeoutMs = this.#requests.defaultTimeoutMs } = captureOptions(
-      options,
-      closeRules,
-    );
-    if (drain === true && this.#closePromise === null) {
-      this.#drainPromise ??= this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'));
-      // Each caller needs a promise of its own, because a stack trace ends at a shared one.
-      return this.#requests.pendingWork.excludeCaller(this.#drainPromise);
+    const captured = captureOptions(options, closeRules);
+    const { drain, force, timeoutMs = this.#requests.defaultTimeoutMs } = captured;
+    const { holders } = this.#components;
+    if (drain === true && this.#closePromise === null)
+      return this.#drainAndClose(checkDuration(timeoutMs, 'timeoutMs'), force);
+    if (force === true || holders.isEmpty || this.#closePromise !== null) {
+      this.#closePromise ??= this.#close();
+      return this.#closePromise;
     }
-    this.#closePromise ??= this.#close();
-    return this.#closePromise;
+    this.#stopPromise ??= this.#stopHoldersAndClose();
+    return holders.excludeCaller(this.#stopPromise);
   }
 
   /** Supports `await using`, which calls `close`. */
@@ -256,16 +259,24 @@ export class Client extends Namespace {
     return this.close();
   }
 
-  async #drainAndClose(timeoutMs: number): Promise<void> {
+  async #drainAndClose(timeoutMs: number, force = false): Promise<void> {
     if (!(await this.drain({ timeoutMs })) && this.#closePromise === null) {
       warn(
         `The client was closed with work still in progress after draining for ${timeoutMs} ms; raise "timeoutMs", or check the result of drain() before you call close()`,
       );
     }
-    return this.close();
+    await this.close({ force });
+  }
+
+  async #stopHoldersAndClose(): Promise<void> {
+    const stopped = this.#components.holders.stop();
+    this.#components.drainController.abort();
+    await stopped;
+    return this.close({ force: true });
   }
 
   async #close(): Promise<void> {
+    this.#components.holders.close();
     await Promise.all([
       ...[...this.#registrations].map((registered) => registered.closeWithin(deregisterTimeoutMs)),
       this.#components.enqueuer.close(),

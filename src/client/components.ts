@@ -6,6 +6,7 @@ import { ClientKeepAlives } from './leases/keep-alives.ts';
 import { ClientLeases } from './leases/leases.ts';
 import { Enqueuer } from './locks/enqueuer.ts';
 import { HeldLocks } from './locks/held-locks.ts';
+import { LockHolders } from './locks/holders.ts';
 import { Cleanups } from './transport/cleanups.ts';
 import { ConnectionManager } from './transport/connection-manager.ts';
 import { Requests } from './transport/requests.ts';
@@ -20,10 +21,11 @@ const connectTimeoutMs = 1500;
 
 export type ClientComponents = {
   readonly cleanups: Cleanups;
-  /** Aborted by `drain`, to stop every `lead`. */
+  /** Aborted by `drain` and `close`, to stop every `lead`. */
   readonly drainController: AbortController;
   readonly enqueuer: Enqueuer;
   readonly heldLocks: HeldLocks;
+  readonly holders: LockHolders;
   readonly leases: ClientLeases;
   /** Reports the first likely programming mistake, and ignores later ones. */
   readonly warnOnce: (text: string) => void;
@@ -32,6 +34,8 @@ export type ClientComponents = {
   readonly privateFiles: PrivateFiles | undefined;
   readonly processId: string | undefined;
   readonly requests: Requests;
+  /** Sends the writes of a lock's holder. `null` for those without a lock's guard. */
+  readonly sendFenced: Requests['send'] | null;
   readonly sessions: SessionManager;
   readonly watchQueue: WatchQueue;
 };
@@ -95,12 +99,14 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     drainController: new AbortController(),
     enqueuer,
     heldLocks: new HeldLocks(clock, deps.lockContext),
+    holders: new LockHolders(clock),
     keepAlives,
     leases,
     connectionEvents,
     privateFiles: deps.privateFiles,
     processId: deps.processId,
     requests,
+    sendFenced: null,
     sessions,
     warnOnce,
     watchQueue,

@@ -51,7 +51,7 @@ export type { InstanceOptions, Registration } from './services/registration.ts';
 export { validateInstance } from './services/registration.ts';
 export type { Service, ServiceOptions } from './services/service.ts';
 export { applyServiceChange, pickByWeight, toServiceFile } from './services/service.ts';
-export { oldestRevision } from './transport/reply-errors.ts';
+export { isTemporary, oldestRevision } from './transport/reply-errors.ts';
 export type {
   CallOptions,
   ClientDeps,
@@ -68,6 +68,7 @@ export type {
   EventOptions,
   FileStat,
   GrantOptions,
+  Guarded,
   Health,
   Joiner,
   LeaseReport,

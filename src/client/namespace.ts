@@ -42,6 +42,7 @@ import { registerChangesSource } from './data/changes.ts';
 import { type FollowedFiles, followFiles } from './data/follow.ts';
 import type { Listing } from './data/listing.ts';
 import {
+  type Compare,
   type Decision,
   del,
   type Operation,
@@ -78,6 +79,7 @@ import {
   observe,
 } from './locks/election.ts';
 import { JoinLimiter } from './locks/enqueuer.ts';
+import { createFencedSend, type Fence, hasLockGuard, toFence } from './locks/fence.ts';
 import {
   acquireLock,
   acquirePermit,
@@ -102,6 +104,7 @@ import type {
   EventOptions,
   FileStat,
   GrantOptions,
+  Guarded,
   ListOptions,
   Reading,
   ReadOptions,
@@ -121,12 +124,15 @@ export class Namespace {
   readonly #leases: ClientLeases;
   readonly #watches: Watches;
   readonly #lockQueueClient: QueueClient;
+  readonly #sendWrite: Requests['send'];
+  #lastFenced: { readonly fence: Fence; readonly namespace: Namespace } | null = null;
 
   constructor(components: ClientComponents, prefix: PathPrefix) {
     const { cleanups, enqueuer, leases, requests, sessions, watchQueue } = components;
     this.#components = components;
     this.#prefix = prefix;
     this.#requests = requests;
+    this.#sendWrite = components.sendFenced ?? requests.send.bind(requests);
     this.#leases = leases;
     this.#watches = new Watches(requests, sessions, watchQueue, prefix);
     this.#lockQueueClient = {
@@ -144,6 +150,7 @@ export class Namespace {
       read: (...args) => this.read(...args),
       walk: (...args) => this.walk(...args),
       watch: (glob, options = {}) => this.#watches.startForLock(glob, options),
+      toAbsolute: (path) => prefix.prepend(path),
       firstPage: (...args) => readFirstPage(requests, prefix, ...args),
     };
     registerChangesSource(this, {
@@ -174,6 +181,23 @@ export class Namespace {
   namespace(prefix: string): Namespace {
     checkString(prefix, 'prefix');
     return new Namespace(this.#components, this.#prefix.nest(prefix));
+  }
+
+  /** Returns this namespace with all its writes fenced by the lock's guard, and the other options. */
+  #fence<Options>(given: { readonly guard: object }): [Namespace, Options] {
+    const { guard, ...options } = given;
+    const fence = this.#prefix.prependToCompare(toFence(guard));
+    if (
+      this.#lastFenced?.fence.path !== fence.path ||
+      this.#lastFenced.fence.revision !== fence.revision
+    ) {
+      const components = {
+        ...this.#components,
+        sendFenced: createFencedSend(this.#requests, fence),
+      };
+      this.#lastFenced = { fence, namespace: new Namespace(components, this.#prefix) };
+    }
+    return [this.#lastFenced.namespace, options as Options];
   }
 
   /**
@@ -231,6 +255,9 @@ export class Namespace {
    * `lease`, the file is deleted when the lease ends, and with a `ttl` after that time. A write
    * with a `ttl` takes several requests, so await it before you write or delete the file.
    *
+   * Like every write, it accepts the `guard` of a lock, and then fails with ERR_LOCK_LOST unless that
+   * lock is still held.
+   *
    * A number as the third argument is a guard: the write succeeds only if the file's revision is at
    * most that number. Use 0 to require that the file does not exist, or -1 to write
    * unconditionally.
@@ -241,23 +268,33 @@ export class Namespace {
   set(
     path: string,
     body: Uint8Array | string,
-    terms?: SetOptions | number,
+    terms?: Guarded<SetOptions> | number,
     options?: LeaseOptions,
   ): Promise<number>;
   async set(
     path: string,
     body: Uint8Array | string,
-    ...terms: [(SetOptions | number)?, LeaseOptions?]
+    terms?: Guarded<SetOptions> | number,
+    more?: LeaseOptions,
   ): Promise<number> {
+    if (hasLockGuard(terms)) {
+      const [fenced, rest] = this.#fence<SetOptions>(terms);
+      return fenced.set(path, body, rest, more);
+    }
     const action = `Cannot set ${checkString(path, 'path')}`;
     const bytes = copyBody(body);
-    const { guard, ifRevision, options, ttlMs } = parseSetArguments(terms);
+    const { guard, ifRevision, options, ttlMs } = parseSetArguments([
+      terms as SetOptions,
+      more as LeaseOptions,
+    ]);
     if (ttlMs !== null) {
+      const isUnconditional =
+        ifRevision === null && guard === -1 && this.#components.sendFenced === null;
       const condition = ifRevision === null ? { guard } : { ifRevision };
       const request = {
         path: this.#prefix.prepend(path),
         ttlMs,
-        stat: ifRevision === null && guard === -1 ? () => this.stat(path, options) : null,
+        stat: isUnconditional ? () => this.stat(path, options) : null,
         write: (lease: number) => this.set(path, bytes, { ...options, ...condition, lease }),
       };
       const { deps, pendingWork } = this.#requests;
@@ -281,7 +318,7 @@ export class Namespace {
       rev: guard,
       lease,
     } as const;
-    return (await this.#requests.send(action, request, options, { sizeBytes })).revision;
+    return (await this.#sendWrite(action, request, options, { sizeBytes })).revision;
   }
 
   /**
@@ -289,7 +326,7 @@ export class Namespace {
    *
    * @throws The same errors as `set`; `TypeError` if the value has no JSON form.
    */
-  async setJson(path: string, value: unknown, options: SetOptions = {}): Promise<number> {
+  async setJson(path: string, value: unknown, options: Guarded<SetOptions> = {}): Promise<number> {
     const text = JSON.stringify(value) as string | undefined;
     if (text !== undefined) return this.set(path, text, options);
     const action = `Cannot set ${checkString(path, 'path')}`;
@@ -309,14 +346,22 @@ export class Namespace {
   update(
     path: string,
     updater: Updater<Uint8Array | string>,
-    options?: LeaseOptions,
+    options?: Guarded<LeaseOptions>,
   ): Promise<FileContent>;
-  update(path: string, updater: Updater, options?: LeaseOptions): Promise<FileContent | null>;
+  update(
+    path: string,
+    updater: Updater,
+    options?: Guarded<LeaseOptions>,
+  ): Promise<FileContent | null>;
   async update(
     path: string,
     updater: Updater,
-    options: LeaseOptions = {},
+    options: Guarded<LeaseOptions> = {},
   ): Promise<FileContent | null> {
+    if (hasLockGuard(options)) {
+      const [fenced, rest] = this.#fence<LeaseOptions>(options);
+      return fenced.update(path, updater, rest);
+    }
     const captured = captureOptions(options, createRules);
     checkFunction(updater, 'updater');
     const { deps, pendingWork } = this.#requests;
@@ -330,14 +375,29 @@ export class Namespace {
    *
    * @throws The same errors as `set`.
    */
-  delete(path: string, terms?: DeleteOptions | number, options?: CallOptions): Promise<number>;
+  delete(
+    path: string,
+    terms?: Guarded<DeleteOptions> | number,
+    options?: CallOptions,
+  ): Promise<number>;
   delete(path: string, guard: number, options?: CallOptions): Promise<number>;
-  async delete(path: string, ...terms: [(DeleteOptions | number)?, CallOptions?]): Promise<number> {
+  async delete(
+    path: string,
+    terms?: Guarded<DeleteOptions> | number,
+    more?: CallOptions,
+  ): Promise<number> {
+    if (hasLockGuard(terms)) {
+      const [fenced, rest] = this.#fence<DeleteOptions>(terms);
+      return fenced.delete(path, rest, more);
+    }
     const action = `Cannot delete ${checkString(path, 'path')}`;
-    const { guard, ifRevision, options } = parseWriteArguments(terms);
+    const { guard, ifRevision, options } = parseWriteArguments([
+      terms as DeleteOptions,
+      more as CallOptions,
+    ]);
     if (ifRevision !== null) return this.#writeIfRevision(action, ifRevision, del(path), options);
     const request = { kind: 'delete', path: this.#prefix.prepend(path), rev: guard } as const;
-    return (await this.#requests.send(action, request, options)).revision;
+    return (await this.#sendWrite(action, request, options)).revision;
   }
 
   /**
@@ -349,11 +409,15 @@ export class Namespace {
    * a namespace whose prefix does, or is the whole tree without a `guard`. The errors of `walk` and
    * `transact`, with an unknown effect if some files were deleted.
    */
-  async deleteTree(path: string, options: DeleteTreeOptions = {}): Promise<number> {
+  async deleteTree(path: string, options: Guarded<DeleteTreeOptions> = {}): Promise<number> {
+    if (hasLockGuard(options)) {
+      const [fenced, rest] = this.#fence<DeleteTreeOptions>(options);
+      return fenced.deleteTree(path, rest);
+    }
     const captured = captureOptions(options, deleteTreeRules);
     checkString(path, 'path');
     const absolute = this.#prefix.prependToDeletion(path);
-    return this.#requests.pendingWork.track(() => deleteTree(this.#requests, absolute, captured));
+    return this.#requests.pendingWork.track(() => deleteTree(this.#components, absolute, captured));
   }
 
   /**
@@ -385,8 +449,12 @@ export class Namespace {
   async createNumbered(
     prefix: string,
     body: Uint8Array | string,
-    options: LeaseOptions = {},
+    options: Guarded<LeaseOptions> = {},
   ): Promise<Created> {
+    if (hasLockGuard(options)) {
+      const [fenced, rest] = this.#fence<LeaseOptions>(options);
+      return fenced.createNumbered(prefix, body, rest);
+    }
     const captured = captureOptions(options, createRules);
     const action = `Cannot create ${checkString(prefix, 'prefix')}`;
     const bytes = copyBody(body);
@@ -398,7 +466,7 @@ export class Namespace {
       body: bytes,
       lease,
     } as const;
-    const reply = await this.#requests.send(action, request, captured, { sizeBytes });
+    const reply = await this.#sendWrite(action, request, captured, { sizeBytes });
     const { path, revision } = this.#prefix.strip(reply);
     return { path, revision };
   }
@@ -411,13 +479,17 @@ export class Namespace {
    * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer,
    * or the sum is not a safe integer.
    */
-  async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
+  async count(path: string, delta: number, options: Guarded<CountOptions> = {}): Promise<Counted> {
+    if (hasLockGuard(options)) {
+      const [fenced, rest] = this.#fence<CountOptions>(options);
+      return fenced.count(path, delta, rest);
+    }
     const { guard, options: captured, ttlMs } = parseCountOptions(options);
     const action = `Cannot count ${checkString(path, 'path')}`;
     checkInteger(delta, 'delta');
     const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: guard } as const;
     const { revision, value } = await (ttlMs === null
-      ? this.#requests.send(action, request, captured)
+      ? this.#sendWrite(action, request, captured)
       : checkExpiryDuring(this.#requests, request.path, captured, () =>
           countExpiring(this.#components, { action, request, ttlMs }, captured),
         ));
@@ -433,8 +505,12 @@ export class Namespace {
   async countInWindow(
     path: string,
     delta: number,
-    options: WindowOptions,
+    options: WindowOptions & { readonly guard?: Compare },
   ): Promise<CountedInWindow> {
+    if (hasLockGuard(options)) {
+      const [fenced, rest] = this.#fence<WindowOptions>(options);
+      return fenced.countInWindow(path, delta, rest);
+    }
     const { options: captured, ttlMs } = parseWindowOptions(options);
     const action = `Cannot count ${checkString(path, 'path')}`;
     checkInteger(delta, 'delta');
@@ -453,11 +529,15 @@ export class Namespace {
   async transact<
     const T extends readonly Operation[] = readonly [],
     const F extends readonly Operation[] = readonly [],
-  >(transaction: Transaction<T, F>, options: CallOptions = {}): Promise<Decision<T, F>> {
+  >(transaction: Transaction<T, F>, options: Guarded<CallOptions> = {}): Promise<Decision<T, F>> {
+    if (hasLockGuard(options)) {
+      const [fenced, rest] = this.#fence<CallOptions>(options);
+      return fenced.transact(transaction, rest);
+    }
     const action = 'Cannot run the transaction';
     const { callOptions, branches, sizeBytes } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...this.#prefix.prependToTransaction(branches) } as const;
-    const reply = await this.#requests.send(action, request, callOptions, { sizeBytes });
+    const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
     return toDecision(action, branches, reply) as Decision<T, F>;
   }
 
@@ -518,7 +598,8 @@ export class Namespace {
 
   /**
    * Acquires the lock at `path`, runs `work`, releases the lock and returns the result of `work`.
-   * The signal and the timeout apply to the wait for the lock.
+   * The signal and the timeout apply to the wait for the lock. `Client.close` aborts `lock.lost`, and
+   * keeps the lock until `work` has returned.
    *
    * @throws The errors of `lock` and `work`; ERR_LOCK_LOST if the lock was lost before `work` finished.
    * The `effect` of a `ClusterError` is `none` only if `work` was never called.
@@ -529,11 +610,13 @@ export class Namespace {
     options: LockOptions = {},
   ): Promise<T> {
     checkFunction(work, 'work');
-    const lock = await this.lock(path, options);
+    const lock = (await this.lock(path, options)) as QueueEntry;
     const held = { path: this.#prefix.prependToDirectory(path || '/'), lock };
-    const { heldLocks } = this.#components;
+    const { heldLocks, holders } = this.#components;
     return this.#requests.pendingWork.trackCallback('a function under withLock()', (frame) =>
-      heldLocks.runMarkedAsHeld({ ...held, frame }, () => runWithLock(lock, work)),
+      holders.run(lock, frame, () =>
+        heldLocks.runMarkedAsHeld({ ...held, frame }, () => runWithLock(lock, work)),
+      ),
     );
   }
 
@@ -664,7 +747,7 @@ export class Namespace {
    * outage lasts. Resigns and resolves when the signal is aborted, or the client is drained or closed.
    *
    * @throws The errors of `campaign` and `task`, except those that an outage causes. An error of a task
-   * that has lost the leadership goes to `onRetry`, and one of a task that was stopped becomes a warning.
+   * that has lost the leadership goes to `onRetry`, but one of a task that was stopped is thrown.
    */
   async lead(
     path: string,
@@ -678,10 +761,17 @@ export class Namespace {
     checkFunction(task, 'task');
     if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
     const next = (signal: AbortSignal) =>
-      this.campaign(path, bytes, { ...campaignOptions, signal });
+      this.campaign(path, bytes, { ...campaignOptions, signal }) as Promise<
+        Leadership & QueueEntry
+      >;
     const { deps, pendingWork } = this.#requests;
-    const drainSignal = this.#components.drainController.signal;
-    return lead({ ...deps, drainSignal, pendingWork }, next, task, captured);
+    const { drainController, holders } = this.#components;
+    return lead(
+      { ...deps, drainSignal: drainController.signal, holders, pendingWork },
+      next,
+      task,
+      captured,
+    );
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

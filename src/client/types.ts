@@ -9,6 +9,7 @@ import type {
   WrittenBy,
 } from '../protocol/native/index.ts';
 import type { FileContent } from './data/bodies.ts';
+import type { Compare } from './data/transaction.ts';
 import type { LockContext } from './locks/held-locks.ts';
 import type { OwnAddresses } from './services/instance-address.ts';
 
@@ -166,6 +167,8 @@ export type DrainOptions = {
 export type CloseOptions = {
   /** Calls `Client.drain` first, and emits a warning if that times out. Defaults to `false`. */
   readonly drain?: boolean;
+  /** Releases the locks of `withLock` and `lead` although their functions still run. Defaults to `false`. */
+  readonly force?: boolean;
   /** The longest time to drain. Defaults to the client's `requestTimeoutMs`. */
   readonly timeoutMs?: number;
 };
@@ -366,3 +369,11 @@ export type Members = {
   /** The log position of the entry that set this membership. */
   readonly membershipAt: LogPosition;
 };
+
+/** The options of a write that may be fenced. */
+export type Guarded<Options> =
+  | Options
+  | (Omit<Options, 'guard'> & {
+      /** The `guard` of a lock or leadership. The write fails with ERR_LOCK_LOST unless that is still held. */
+      readonly guard: Compare;
+    });

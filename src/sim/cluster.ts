@@ -100,6 +100,7 @@ export class SimCluster {
     'clientsKilled',
     'clientsCutOff',
     'clientsStalled',
+    'clientsClosedUnderLock',
     'oldCopies',
     'clones',
     'replicaFaults',

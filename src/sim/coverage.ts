@@ -49,6 +49,7 @@ export const coverageMinimums: Readonly<Record<string, number>> = {
   clientsKilled: 100,
   clientsCutOff: 300,
   clientsStalled: 200,
+  clientsClosedUnderLock: 100,
   crashes: 200,
   moves: 100,
   powerCuts: 100,

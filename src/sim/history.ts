@@ -261,7 +261,7 @@ export type LockHold = {
 
 /** A write that only the lock holder may perform, protected by the library's guard. */
 export type GuardedWrite = {
-  readonly operation: HistoryOperation;
+  readonly operation: Pick<HistoryOperation, 'asked' | 'told' | 'workload'>;
   readonly lockDirectory: string;
   readonly fencingToken: number;
 };

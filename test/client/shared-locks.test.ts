@@ -304,14 +304,12 @@ describe('lead', () => {
   }
 
   it.each([new Error('disk full'), new ClusterError('ERR_OUTCOME_UNKNOWN', 'last write')])(
-    'resolves, and warns about the error of a task that is stopping: %s',
+    'rejects with the error of a task that is stopping: %s',
     async (error) => {
-      const warnings = collectWarnings();
       const { leading, stop, world } = await leadThenFail(() => error);
       stop.abort();
       await world.settle();
-      expect([leading.of(), world.cluster.paths('/e')]).toEqual([undefined, []]);
-      expect(warnings).toEqual([expect.stringContaining(error.message)]);
+      expect([leading.of(), world.cluster.paths('/e')]).toEqual([error, []]);
     },
   );
 
@@ -338,7 +336,7 @@ describe('lead', () => {
     await world.settle();
     await client.close();
     await world.clock.runUntil(() => leading.of() !== 'pending', 5000);
-    expect([leading.of(), warnings]).toEqual([undefined, [expect.stringContaining('disk full')]]);
+    expect([leading.of(), warnings]).toEqual([cause, []]);
   });
 
   it('rejects if the task uses another client that is closed', async () => {

@@ -22,6 +22,7 @@ const offlineCalls = [
     'parseUri',
     'encodeName',
     'decodeName',
+    'isTemporary',
     'oldestRevision',
   ],
   ...[

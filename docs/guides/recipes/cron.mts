@@ -4,7 +4,7 @@
 //
 // During an outage of the cluster it retries for an hour. A job that loses its lock is run again, so it must be idempotent.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, connect, type Lock, put } from 'doozer';
+import { connect, isTemporary, type Lock, put } from 'doozer';
 
 const today = new Date().toISOString().slice(0, 10);
 const patienceMs = 3_600_000;
@@ -49,10 +49,3 @@ async function attempt(): Promise<boolean> {
 
 /** The job itself. It should stop when the signal is aborted. */
 async function cleanUp(_signal: AbortSignal): Promise<void> {}
-
-/** True for an outage and its consequences; false for errors that need a correction, such as missing permissions. */
-function isTemporary(error: unknown): boolean {
-  if (!(error instanceof ClusterError)) return false;
-  const isLoss = error.code === 'ERR_LOCK_LOST' || error.code === 'ERR_NO_LEASE';
-  return isLoss || error.retry !== 'never' || error.effect === 'unknown';
-}

@@ -1,10 +1,11 @@
-// One of several copies of a program does the work. If it dies or hangs, another copy takes over. After an outage of
-// the cluster, all copies campaign again.
+// One of several copies of a program does the work. If it dies, is paused or is cut off, another copy takes over.
+// A task that awaits for ever leads for ever, so give each step a timeout. After an outage of the cluster, all copies
+// campaign again.
 //
 //   npx tsx leader.mts one &
 //   npx tsx leader.mts two
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, type Leadership, put } from 'doozer';
+import { connect, type Leadership } from 'doozer';
 
 const name = process.argv[2] ?? `process ${process.pid}`;
 const client = await connect();
@@ -19,8 +20,8 @@ async function work(signal: AbortSignal, leadership: Leadership): Promise<void> 
   try {
     while (!signal.aborted) {
       // The guard rejects the write of a former leader that has not noticed its loss yet.
-      const report = put('/report', `by ${name} at ${new Date().toISOString()}`);
-      await client.transact({ compares: [leadership.guard], ifTrue: [report] }, { signal });
+      const report = `by ${name} at ${new Date().toISOString()}`;
+      await client.set('/report', report, { guard: leadership.guard, signal });
       await sleep(1000, undefined, { signal });
     }
   } finally {

@@ -11,6 +11,7 @@ import {
   count,
   del,
   type FollowedFile,
+  isTemporary,
   type Lease,
   put,
   when,
@@ -134,11 +135,4 @@ async function retry<T>(step: () => Promise<T>): Promise<T> {
       await sleep(1000);
     }
   }
-}
-
-/** True for an outage and its consequences; false for errors that need a correction, such as missing permissions. */
-function isTemporary(error: unknown): boolean {
-  if (!(error instanceof ClusterError)) return false;
-  const isLoss = error.code === 'ERR_LOCK_LOST' || error.code === 'ERR_NO_LEASE';
-  return isLoss || error.retry !== 'never' || error.effect === 'unknown';
 }

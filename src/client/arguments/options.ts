@@ -29,6 +29,7 @@ const flags: ReadonlySet<string> = new Set([
   'background',
   'drain',
   'failFast',
+  'force',
   'ifAbsent',
   'keep',
   'local',
@@ -193,7 +194,7 @@ export const drainRules = {
 } as const satisfies OptionRules;
 
 export const closeRules = {
-  names: ['drain', 'timeoutMs'],
+  names: ['drain', 'force', 'timeoutMs'],
   mayBeCallback: true,
 } as const satisfies OptionRules;
 

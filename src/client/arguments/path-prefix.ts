@@ -1,6 +1,6 @@
 import { ClusterError, truncateForMessage } from '../../base/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import type { Branches } from '../data/transaction.ts';
+import type { Branches, Compare } from '../data/transaction.ts';
 
 /** Converts between the paths of a namespace and those of the tree. */
 export class PathPrefix {
@@ -42,7 +42,6 @@ export class PathPrefix {
   }
 
   prependToTransaction(branches: Branches): Branches {
-    if (this.#directory === '') return branches;
     const add = <Part extends { readonly path: string } | { readonly prefix: string }>(
       part: Part,
     ): Part =>
@@ -50,7 +49,18 @@ export class PathPrefix {
         ? { ...part, path: this.prepend(part.path) }
         : { ...part, prefix: this.prepend(part.prefix) };
     const { compares, ifFalse, ifTrue } = branches;
-    return { compares: compares.map(add), ifTrue: ifTrue.map(add), ifFalse: ifFalse.map(add) };
+    return {
+      compares: compares.map((compare) => this.prependToCompare(compare)),
+      ifTrue: ifTrue.map(add),
+      ifFalse: ifFalse.map(add),
+    };
+  }
+
+  /** The guard of a lock names its file in the whole tree, so that it holds in every namespace. */
+  prependToCompare<Given extends Compare>(compare: Given): Given {
+    const path =
+      'absolutePath' in compare ? String(compare.absolutePath) : this.prepend(compare.path);
+    return { ...compare, path };
   }
 
   /** Returns a file or event of a response with its path relative to the namespace. */

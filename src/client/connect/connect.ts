@@ -87,16 +87,23 @@ export async function connect(...args: [(string | ConnectOptions)?, unknown?]): 
   });
 }
 
+/** Like `connect` with addresses, through a network that `wrapDial` controls. */
+export const connectThrough = async (
+  wrapDial: (dial: Dial) => Dial,
+  options: ConnectOptions,
+): Promise<Client> => connectFor(null, mergeArguments(options, undefined), wrapDial);
+
 /** Connects to the cluster that `options` name. With a purpose, a full node admits the client too. */
 export async function connectFor(
   purpose: ConnectionPurpose | null,
   options: ConnectOptions,
+  wrapDial = (dial: Dial): Dial => dial,
 ): Promise<Client> {
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
   const { clientOptions, tls } = await resolveOptions(options, purpose, leftMs);
-  const dial = webSocketDial(tls, purpose === null ? {} : { [purposeHeader]: purpose });
+  const dial = wrapDial(webSocketDial(tls, purpose === null ? {} : { [purposeHeader]: purpose }));
   if (clientOptions.background && signal?.aborted !== true)
     return createClient(clientOptions, dial);
   return openClient(clientOptions, dial, leftMs(), signal);

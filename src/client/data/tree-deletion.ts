@@ -3,7 +3,8 @@ import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
 import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
 import { badPathError } from '../arguments/path-prefix.ts';
-import type { Requests } from '../transport/requests.ts';
+import type { ClientComponents } from '../components.ts';
+import { fencePartCount } from '../locks/fence.ts';
 import type { ReplyTo, RequestFields } from '../transport/retry.ts';
 import type { DeleteTreeOptions } from '../types.ts';
 
@@ -20,6 +21,8 @@ export type TreeDeletionDeps = {
     limit: number,
   ) => Promise<{ readonly at: number; readonly files: readonly ListedFile[] }>;
   readonly transact: (request: RequestFields<'transact'>) => Promise<{ readonly revision: number }>;
+  /** Only transactions can be fenced by a lock, and `transact` then adds parts to them. */
+  readonly isFenced?: boolean;
   /** Returns the id for the deletion's writes, or `null` if the cluster records none. */
   readonly getChangeId: () => Promise<string | null>;
   /** Called after each step that deleted files, with the total so far. */
@@ -87,7 +90,7 @@ export class TreeDeletion {
   async run(): Promise<void> {
     try {
       this.#isFile = this.#path !== '/' && (await this.#deps.isFile(this.#path));
-      this.#usesTransactionFallback = this.#isFile;
+      this.#usesTransactionFallback = this.#isFile || this.#deps.isFenced === true;
       this.#changeId = await this.#deps.getChangeId();
       // Check the whole subtree first, so that an existing conflict leaves it intact.
       const conflict = this.#hasRevisionGuard ? await this.#runPass(true) : null;
@@ -147,7 +150,7 @@ export class TreeDeletion {
   /** Each step is a new listing, so that the node need not retain the deleted files. */
   async #stepWithTransaction(after: string | null, isCheck: boolean): Promise<DeletionStep> {
     const glob = this.#isFile ? this.#path : this.#path.replace(/\/?$/, '/**');
-    const limit = limits.transactionOperationsMax;
+    const limit = limits.transactionOperationsMax - (this.#deps.isFenced ? fencePartCount : 0);
     for (;;) {
       const { at, files } = await this.#deps.walk(glob, after, limit);
       const rev = Math.min(this.#deletableRevisionMax, at);
@@ -181,7 +184,7 @@ export class TreeDeletion {
 
 /** Implements `Namespace.deleteTree`. `path` is absolute. */
 export async function deleteTree(
-  requests: Requests,
+  { requests, sendFenced }: Pick<ClientComponents, 'requests' | 'sendFenced'>,
   path: string,
   { guard, onProgress, ...options }: DeleteTreeOptions,
 ): Promise<number> {
@@ -196,7 +199,9 @@ export async function deleteTree(
     isFile: async (at) =>
       (await requests.read(action, { kind: 'stat', path: at }, options)).what === 'file',
     sendDeleteStep: (request) => requests.send(action, request, options),
-    transact: (request) => requests.send(action, request, options),
+    transact: (request) =>
+      sendFenced?.(action, request, options) ?? requests.send(action, request, options),
+    isFenced: sendFenced !== null,
     walk: async (glob, after, limit) => {
       const listing = requests.createListing<{ readonly path: string; readonly revision: number }>(
         { after: after ?? undefined, limit },

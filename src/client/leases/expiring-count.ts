@@ -1,11 +1,11 @@
 // Implements the `ttl` of `Namespace.count`: a new counter gets a lease of its own, which is not kept alive.
 import { ClusterError, fileLeaseWindow } from '../../base/index.ts';
-import type { OperationOf } from '../data/transaction.ts';
+import type { ClientComponents } from '../components.ts';
+import { type Compare, type OperationOf, put, toDecision, when } from '../data/transaction.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, Counted } from '../types.ts';
-import type { ClientLeases } from './leases.ts';
 
-export type CountDeps = { readonly requests: Requests; readonly leases: ClientLeases };
+export type CountDeps = Pick<ClientComponents, 'leases' | 'requests' | 'sendFenced'>;
 
 export type ExpiringCount = {
   readonly action: string;
@@ -19,9 +19,35 @@ export function countExpiring(
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<Counted> {
-  const { requests } = deps;
+  const { requests, sendFenced } = deps;
+  if (sendFenced !== null)
+    return requests.pendingWork.track(() => countFenced(deps, sendFenced, given, options));
   const request = { ...given.request, kind: 'expiringCount', lengthMs: given.ttlMs } as const;
   return requests.send(given.action, request, options);
+}
+
+/** A transaction cannot grant a lease, so a new counter takes three requests. */
+async function countFenced(
+  deps: CountDeps,
+  send: Requests['send'],
+  given: ExpiringCount,
+  options: CallOptions,
+): Promise<Counted> {
+  const { action, request } = given;
+  const countIf = async (compare: Compare, ...before: OperationOf<'set'>[]) => {
+    const branches = { compares: [compare], ifTrue: [...before, request], ifFalse: [] };
+    const reply = await send(action, { kind: 'transact', ...branches }, options);
+    return (toDecision(action, branches, reply).results.at(-1) ?? null) as Counted | null;
+  };
+  for (;;) {
+    const counted =
+      (await countIf(when.exists(request.path))) ??
+      (await withCounterLease(deps, given, options, async (lease) => {
+        const result = await countIf(when.absent(request.path), put(request.path, '0', { lease }));
+        return { isLeaseUsed: result !== null, result };
+      }));
+    if (counted !== null) return counted;
+  }
 }
 
 /** Grants a lease for the counter, and revokes it unless `write` has used it. */

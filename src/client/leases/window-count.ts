@@ -66,7 +66,9 @@ async function tryRepairAndCount(
         ifTrue: [put(request.path, counter.body, { lease }), request],
         ifFalse: [],
       };
-      const reply = await deps.requests.send(action, { kind: 'transact', ...branches }, options);
+      const transaction = { kind: 'transact', ...branches } as const;
+      const reply = await (deps.sendFenced?.(action, transaction, options) ??
+        deps.requests.send(action, transaction, options));
       const { results, succeeded } = toDecision(action, branches, reply);
       return { isLeaseUsed: succeeded, result: succeeded ? (results[1] as Counted) : null };
     });

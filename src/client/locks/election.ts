@@ -1,21 +1,16 @@
-import {
-  ClusterError,
-  errorCodes,
-  isRecord,
-  type Prng,
-  rethrowAsPartial,
-} from '../../base/index.ts';
+import { ClusterError, isRecord, type Prng, rethrowAsPartial } from '../../base/index.ts';
 import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { BodyReader } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
 import type { PendingWork } from '../transport/pending-work.ts';
-import { isRetryable } from '../transport/reply-errors.ts';
+import { isRetryable, isTemporary } from '../transport/reply-errors.ts';
 import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { CallOptions, EventOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
+import type { LockHolders } from './holders.ts';
 import { acquireLock, type LockOptions } from './lock.ts';
-import { type Lock, type QueueClient, waitForEvent } from './queue.ts';
+import { type Lock, type QueueClient, QueueEntry, waitForEvent } from './queue.ts';
 import { childPath, type QueueFile, type QueueReader, readQueueHead } from './queue-search.ts';
 
 /**
@@ -76,11 +71,11 @@ export async function campaign(
   directory: string,
   value: Uint8Array | string,
   options: CampaignOptions,
-): Promise<Leadership> {
+): Promise<Leadership & QueueEntry> {
   const entry = await acquireLock(client, directory, { ...options, body: value });
   const { guard, lease, path } = entry;
   const proclaim: Leadership['proclaim'] = async (next, bounds) => {
-    if (!entry.isLost) {
+    if (QueueEntry.isHeld(entry)) {
       const ifTrue = [put(path, next, { lease })];
       const written = await client.transact({ compares: [guard], ifTrue }, bounds);
       if (written.succeeded) return written.revision;
@@ -154,6 +149,7 @@ type LeadDeps = {
   readonly prng: Prng;
   readonly connections: { readonly isClosed: boolean };
   readonly drainSignal: AbortSignal;
+  readonly holders: LockHolders;
   readonly pendingWork: PendingWork;
 };
 
@@ -162,8 +158,8 @@ type StopFailure = { readonly error: unknown };
 
 /** Implements `Namespace.lead`. */
 export async function lead(
-  { clock, connections, drainSignal, pendingWork, prng }: LeadDeps,
-  campaign: (signal: AbortSignal) => Promise<Leadership>,
+  { clock, connections, drainSignal, holders, pendingWork, prng }: LeadDeps,
+  campaign: (signal: AbortSignal) => Promise<Leadership & QueueEntry>,
   task: LeaderTask,
   options: LeadOptions,
 ): Promise<void> {
@@ -180,7 +176,9 @@ export async function lead(
         const electedAtMs = clock.now();
         hasLed = true;
         failure = await pendingWork
-          .trackCallback('a task of lead()', () => runTask(leadership, task, signal))
+          .trackCallback('a task of lead()', (frame) =>
+            holders.run(leadership, frame, () => runTask(leadership, task, signal)),
+          )
           .finally(() => {
             if (clock.now() - electedAtMs > leadership.lease.lengthMs) failures = 0;
           });
@@ -190,10 +188,10 @@ export async function lead(
         if (!(error instanceof ClusterError)) throw error;
         if (signal.aborted || connections.isClosed) {
           if (failure !== null && !(connections.isClosed && isCausedByClose(failure.error)))
-            warn(error.message);
+            throw failure.error;
           return;
         }
-        if (!isCausedByOutage(error)) throw error;
+        if (!isTemporary(error)) throw error;
         if (options.onRetry !== undefined) options.onRetry(error);
         else if (failure !== null) warn(error.message);
         await pause(clock, retryDelayMs(failures, prng), signal);
@@ -228,7 +226,10 @@ async function runTask(
     return null;
   } catch (error) {
     if (!leadership.isLost && !cancel.aborted) throw error;
-    return isCancellation(error, stop.signal) ? null : { error };
+    const isExplained = [stop.signal, leadership.lost].some((cause) =>
+      isCancellation(error, cause),
+    );
+    return isExplained ? null : { error };
   } finally {
     stop.abort();
     await leadership[Symbol.asyncDispose]();
@@ -255,11 +256,4 @@ function isCancellation(error: unknown, signal: AbortSignal): boolean {
 }
 
 const isCausedByClose = (error: unknown): boolean =>
-  error instanceof ClusterError && (error.code === 'ERR_STOPPED' || isCausedByOutage(error));
-
-const isCausedByOutage = (error: ClusterError): boolean =>
-  isRetryable(error) ||
-  // Any error from inside `withLock` has an unknown effect, so the code must agree.
-  (error.effect === 'unknown' && errorCodes[error.code].effect === 'unknown') ||
-  error.code === 'ERR_LOCK_LOST' ||
-  error.code === 'ERR_NO_LEASE';
+  error instanceof ClusterError && (error.code === 'ERR_STOPPED' || isTemporary(error));

@@ -63,13 +63,12 @@ export async function tryLock(
 
 /** Implements `Namespace.withLock`. */
 export async function runWithLock<T>(
-  lock: Lock,
+  lock: QueueEntry,
   work: (lock: Lock) => T | PromiseLike<T>,
 ): Promise<T> {
   try {
     const result = await work(lock);
-    // Reading `isLost` checks the clock, and aborts `lost` unless `work` released the lock itself.
-    if (!lock.isLost || !lock.lost.aborted) return result;
+    if (!QueueEntry.wasLost(lock)) return result;
     const message = `The lock "${lock.path}" was lost before the function finished, so another holder may have run at the same time`;
     throw new ClusterError('ERR_LOCK_LOST', message, {
       cause: lock.lost.reason,

@@ -26,6 +26,8 @@ export type QueueClient = QueueEntryClient & {
   releaseAndCheckFile(lease: Lease, path: string): Promise<boolean>;
   read(path: string, options?: ReadOptions): Promise<Reading>;
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
+  /** Returns the path in the whole tree. */
+  toAbsolute(path: string): string;
 };
 
 /** The options for a caller's entry in the queue of a lock or election. */
@@ -51,7 +53,7 @@ export type PlaceOptions = {
  * At most one client holds the lock at a time, provided that the clocks run at the same rate. But
  * no lock can make its holder stop in time: a process that was paused, or whose write was delayed,
  * may act after another has acquired the lock. So guard every write made under a lock. In the
- * cluster, include `guard` in the transaction. Elsewhere, send `token`, and have the receiver
+ * cluster, pass `guard` to the write. Elsewhere, send `token`, and have the receiver
  * compare it with the highest token that it has seen.
  *
  * @see https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html fencing tokens
@@ -70,15 +72,18 @@ export type Lock = {
   readonly lease: Lease;
   /**
    * Aborted when the lease is lost or the file is deleted by someone else or can no longer be
-   * watched. `release` does not abort it.
+   * watched. `release` does not abort it. Under `withLock` and `lead`, `Client.close` aborts it too.
    */
   readonly lost: AbortSignal;
   /**
-   * True if the lock has been lost or released. After a pause of this process, it reports a loss
+   * True if `lost` is aborted or the lock is released. After a pause of this process, it reports a loss
    * sooner than `lost` does.
    */
   readonly isLost: boolean;
-  /** A compare for transactions that is true as long as the lock is held. */
+  /**
+   * Holds as long as the lock is held. Pass it as the `guard` of a write, or as a compare of a
+   * transaction, in any namespace.
+   */
   readonly guard: Compare;
   /**
    * Releases the lock. It deletes only this holder's file, never a later holder's (etcd#22082). It
@@ -139,6 +144,8 @@ export class QueueEntry implements Lock {
   /** Starts the watch on the entry's own file. `null` once it has fired. */
   #watchStartTimer: Timer | null;
   #isReleased = false;
+  /** Unlike `lost`, this stays false if the holder is only asked to stop. */
+  #isGone = false;
   #onBlocked: QueueBounds['onBlocked'];
   /** The release that is under way or has succeeded. */
   #releasePromise: Promise<void> | null = null;
@@ -166,7 +173,7 @@ export class QueueEntry implements Lock {
   }
 
   /**
-   * Joins the end of a queue, with one write if the cluster supports that.
+   * Joins the end of a queue, with one write if its lease allows that.
    *
    * With separate writes, the signal cancels the grant but not the creation of the file, which has its own timeout. An
    * abandoned write could leave a file that blocks the queue.
@@ -250,7 +257,26 @@ export class QueueEntry implements Lock {
   }
 
   get guard(): Compare {
-    return when.created(this.path, '=', this.token);
+    const guard = when.created(this.path, '=', this.token);
+    return Object.assign(guard, { absolutePath: this.#client.toAbsolute(this.path) });
+  }
+
+  /** Aborts `lost`, but keeps the lock. */
+  static askToStop(entry: QueueEntry): void {
+    if (entry.#isReleased || entry.#lostSignal.isAborted) return;
+    const text = `The lock or leadership "${entry.path}" must be given up: the client is closing`;
+    entry.#lostSignal.abort(() => new ClusterError('ERR_LOCK_LOST', text, { effect: 'unknown' }));
+  }
+
+  /** Unlike `!isLost`, this stays true if the holder is only asked to stop. */
+  static isHeld(entry: QueueEntry): boolean {
+    return !entry.#isReleased && !QueueEntry.wasLost(entry);
+  }
+
+  /** Returns true if the lock ended before its holder released it. */
+  static wasLost(entry: QueueEntry): boolean {
+    // Reading `isLost` checks the clock.
+    return entry.isLost && entry.#isGone;
   }
 
   /**
@@ -441,7 +467,8 @@ export class QueueEntry implements Lock {
   readonly #onLeaseLost = (): void => this.#markLost('its lease is lost');
 
   #markLost(reason: string, cause?: unknown): void {
-    if (this.#isReleased || this.#lostSignal.isAborted) return;
+    if (this.#isReleased || this.#isGone) return;
+    this.#isGone = true;
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     // The signal interrupts work that has already begun, so the effect of that work is unknown.
     this.#lostSignal.abort(

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/connect/index.ts';
 import { ClusterMember } from './cluster-member.ts';
-import { connectTo, formatNodeUri } from './connecting.ts';
+import { connectTo, formatNodeUri, getCable } from './connecting.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
 import { resolveNodeConfig } from './options.ts';
 import { startNodesInThread } from './start-node.ts';
@@ -117,7 +117,9 @@ function manageCluster(
     (node, i) => new ClusterMember(node, { restart: () => restart(i), onRestarted, trackClient }),
   );
   const stopAll = async () => {
-    await Promise.allSettled([...clients].map(async (client) => (await client).close()));
+    await Promise.allSettled(
+      [...clients].map(async (client) => (await client).close({ force: true })),
+    );
     await Promise.all(nodes.map((node) => node.crash()));
     const errors = await Promise.all(nodes.map(({ ended }) => ended));
     if (idleThread !== null || errors.some((error) => error !== null)) return thread.terminate();
@@ -133,6 +135,8 @@ function manageCluster(
     nodes,
     uri: formatNodeUri(addresses, config),
     connect: (clientOptions = {}) => trackClient(connectTo(addresses, config, clientOptions)),
+    cutOff: (client) => getCable(client).cut(),
+    reconnect: (client) => getCable(client).reconnect(),
     stop,
     [Symbol.asyncDispose]: stop,
   };

@@ -285,6 +285,13 @@ export type RunningCluster = {
   /** Connects a client with the cluster's secret and certificates. */
   readonly connect: (options?: ClientOfNode) => Promise<Client>;
   /**
+   * Cuts a client from one of the `connect` methods off from all nodes, as a network failure would. Its
+   * locks and leases expire, while other clients continue.
+   */
+  readonly cutOff: (client: Client) => void;
+  /** Ends `cutOff`. The client connects again by itself. */
+  readonly reconnect: (client: Client) => void;
+  /**
    * Closes the clients from the `connect` methods of the cluster and its nodes, stops all nodes at
    * once and discards their data. It is idempotent.
    */

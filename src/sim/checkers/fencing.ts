@@ -2,7 +2,7 @@ import type { ClientHistory, GuardedWrite } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import type { NaiveTree } from './naive/tree.ts';
-import { formatOperation } from './text.ts';
+import { formatValue } from './text.ts';
 
 /**
  * Checks the rule `fence`: a write guarded by a lock succeeds only if its client is first in the
@@ -23,7 +23,7 @@ export function checkFencing(
     if (before !== undefined && before.token > fencingToken) {
       throw new Violation(
         'fence',
-        `a write with token ${fencingToken} succeeded at ${at}, after one with token ${before.token} at ${before.at}: ${formatOperation(operation)}`,
+        `a write with token ${fencingToken} succeeded at ${at}, after one with token ${before.token} at ${before.at}: ${operation.workload} sent ${formatValue(operation.asked)}`,
       );
     }
     last.set(lockDirectory, { at, token: fencingToken });
@@ -31,7 +31,7 @@ export function checkFencing(
     if (first === fencingToken) continue;
     throw new Violation(
       'fence',
-      `a write with token ${fencingToken} succeeded at ${at}, but the first token in ${lockDirectory} was ${first ?? 'none'}: ${formatOperation(operation)}`,
+      `a write with token ${fencingToken} succeeded at ${at}, but the first token in ${lockDirectory} was ${first ?? 'none'}: ${operation.workload} sent ${formatValue(operation.asked)}`,
     );
   }
 }

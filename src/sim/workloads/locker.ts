@@ -1,9 +1,10 @@
-import { ClusterError, utf8 } from '../../base/index.ts';
+import { ClusterError, getErrorCode, utf8 } from '../../base/index.ts';
 import {
   type Client,
   type Decision,
   type Leadership,
   type Lock,
+  type LockOptions,
   put,
   when,
 } from '../../client/index.ts';
@@ -22,10 +23,10 @@ type HeldLock = { readonly lock: Omit<Lock, 'release'>; readonly releaseHold: ()
 /**
  * Competes for the library's locks and elections in a loop: acquires, makes guarded writes, and
  * releases. The client sometimes stalls for longer than its lease, and does not always check that
- * it is still the holder.
+ * it is still the holder. Sometimes it is closed while it works under a lock.
  */
-export async function runLocker(workload: Workload, client: Client): Promise<void> {
-  const locker = new Locker(workload, client);
+export async function runLocker(workload: Workload, createClient: () => Client): Promise<void> {
+  const locker = new Locker(workload, createClient);
   const { prng, cluster, process } = workload;
   while (!cluster.haveFaultsStopped) {
     try {
@@ -39,12 +40,14 @@ export async function runLocker(workload: Workload, client: Client): Promise<voi
 
 class Locker {
   readonly #workload: Workload;
-  readonly #client: Client;
+  readonly #createClient: () => Client;
+  #client: Client;
   #writeCount = 0;
 
-  constructor(workload: Workload, client: Client) {
+  constructor(workload: Workload, createClient: () => Client) {
     this.#workload = workload;
-    this.#client = client;
+    this.#createClient = createClient;
+    this.#client = createClient();
   }
 
   async acquireAndUse(): Promise<void> {
@@ -55,12 +58,31 @@ class Locker {
     const timeout = new AbortController();
     const timer = process.after(200 + prng.below(waitMsMax), () => timeout.abort());
     const options = { lengthMs: lockLeaseMs(prng.below(200)), signal: timeout.signal };
+    if (n === 0 && prng.below(4) === 0)
+      return this.#closeUnderLock(lockDirectory, options).finally(() => timer.cancel());
     const taken =
       n === 0
         ? client.lock(lockDirectory, options)
         : client.campaign(lockDirectory, requester.name, options);
     const held = await taken.finally(() => timer.cancel());
     await this.#useLock(lockDirectory, toHeldLock(held));
+  }
+
+  /** The holder goes on working after `close`, so the lock must not pass to another client. */
+  async #closeUnderLock(lockDirectory: string, options: LockOptions): Promise<void> {
+    const client = this.#client;
+    let closing: Promise<void> | undefined;
+    const work = (lock: Lock): Promise<void> => {
+      closing = client.close();
+      this.#workload.cluster.coverageCounts.clientsClosedUnderLock++;
+      return this.#useLock(lockDirectory, { lock, releaseHold: async () => {} });
+    };
+    try {
+      await client.withLock(lockDirectory, work, options);
+    } finally {
+      if (closing !== undefined) this.#client = this.#createClient();
+      await closing;
+    }
   }
 
   async #useLock(lockDirectory: string, { lock, releaseHold }: HeldLock): Promise<void> {
@@ -88,12 +110,36 @@ class Locker {
       holder.getLastRenewal();
       // A guarded write must be safe even without this check.
       if (lock.isLost && prng.below(3) > 0) break;
-      await this.#writeGuarded(lockDirectory, lock);
+      await (prng.below(2) === 0
+        ? this.#writeGuarded(lockDirectory, lock)
+        : this.#setWithGuard(lockDirectory, lock));
       await process.sleep(prng.below(60));
     }
     holder.getLastRenewal();
     hold.releasedAtMs = history.nowMs;
     await releaseHold();
+  }
+
+  /** Passes the guard as an option. Like the library's other commands for a lock, this one is not in the request history. */
+  async #setWithGuard(
+    lockDirectory: string,
+    { guard, token: fencingToken }: HeldLock['lock'],
+  ): Promise<void> {
+    const { history, name } = this.#workload.requester;
+    const [path, body] = [
+      `${getGuardedPath(lockDirectory)}-set`,
+      `${name}.turn.${this.#writeCount++}`,
+    ];
+    const told = await this.#client.set(path, body, { guard }).then(
+      (revision) => decided({ succeeded: true, revision }),
+      (error: unknown) =>
+        getErrorCode(error) === 'ERR_LOCK_LOST'
+          ? decided({ succeeded: false, revision: 0 })
+          : errorToClientResponse(error),
+    );
+    const asked = { kind: 'set', path, body, guard: -1 } as const;
+    const operation = { workload: name, asked, told };
+    history.guardedWrites.push({ operation, lockDirectory, fencingToken });
   }
 
   /** Writes with the guard that the library gives the holder. */

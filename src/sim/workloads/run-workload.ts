@@ -44,7 +44,7 @@ export async function runWorkload(
       copyLog(workload, cluster.createClient(process, name)).catch(cluster.onViolation);
       return;
     case 'locker':
-      await runLocker(workload, client());
+      await runLocker(workload, client);
       history.recordClientClose(name);
       return endWorkload(cluster, process);
     case 'follower':
