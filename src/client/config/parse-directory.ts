@@ -9,6 +9,7 @@ import { readingsMax } from './readings.ts';
 import type { Schema } from './schema.ts';
 import type { NextTurn } from './turns.ts';
 import { avoidFallbacks } from './undeclared/fallbacks.ts';
+import { vendorsWithIssueKinds } from './undeclared/issues.ts';
 import {
   checkBooleans,
   checkInvented,
@@ -32,7 +33,7 @@ type ParseHooks = {
 /**
  * Returns the value of the `files` below `directory`, which has no trailing slash.
  *
- * @throws InvalidValueError, or what the schema throws.
+ * @throws InvalidValueError; TypeError if the types can be neither read nor found out; or what the schema throws.
  */
 export async function parseDirectory<Value>(
   schema: Schema<Value>,
@@ -42,7 +43,13 @@ export async function parseDirectory<Value>(
 ): Promise<Value> {
   const root = await buildParts(directory, files, nextTurn);
   const types = await findDeclaredTypes(schema);
+  const { vendor } = schema['~standard'] as { vendor?: string };
   if (types !== null) await convert(root, types, nextTurn);
+  else if (vendor !== undefined && !vendorsWithIssueKinds.includes(vendor)) {
+    throw new TypeError(
+      `Cannot read the directory ${directory || '/'}: files have no types, and this schema of "${vendor}" declares none; use a schema that implements Standard JSON Schema, or store the settings as one document, such as ${directory || '/config'}.yaml`,
+    );
+  }
   const validator = new Validator(schema, root, nextTurn);
   await findTuples(validator);
   let first = await findValid(validator);
@@ -51,7 +58,6 @@ export async function parseDirectory<Value>(
   const { value, ...ignored } = await avoidFallbacks(first, validator);
   await checkBooleans(validator);
 
-  const { vendor } = schema['~standard'] as { vendor?: string };
   const warning = await describeDoubts(validator, value, ignored, types === null ? vendor : null);
   if (warning !== '') onWarning?.(warning);
   return value;

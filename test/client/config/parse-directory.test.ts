@@ -253,6 +253,21 @@ test('a fallback that is transformed, or covers an object, does not replace vali
   });
 });
 
+describe('a schema of another library', () => {
+  const { validate, jsonSchema } = z.object({ port: z.number() })['~standard'];
+
+  test('is rejected if it declares no types', async () => {
+    const parsed = parse({ '~standard': { vendor: 'effect', validate } }, { port: '80' });
+    await expect(parsed).rejects.toThrow(TypeError);
+    await expect(parsed).rejects.toThrow(/"effect".*Standard JSON Schema.*one document/);
+  });
+
+  test('is used if it declares them', async () => {
+    const schema = { '~standard': { vendor: 'effect', validate, jsonSchema } };
+    expect(await parse(schema, { port: '80' })).toEqual({ port: 80 });
+  });
+});
+
 const hideTypes = (schema) => ({ '~standard': { validate: schema['~standard'].validate } });
 
 test('a guess converts no file needlessly', async () => {

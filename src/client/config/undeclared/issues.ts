@@ -12,6 +12,9 @@ type LibraryIssue = SchemaIssue & {
   readonly unionErrors?: readonly { readonly issues: readonly LibraryIssue[] }[];
 };
 
+/** Other libraries do not tell a wrong type from a broken rule, so a search could end at a value that was never stored. */
+export const vendorsWithIssueKinds: readonly string[] = ['zod', 'valibot', 'arktype'];
+
 const ruleCodes: ReadonlySet<unknown> = new Set([
   ...['custom', 'too_small', 'too_big', 'not_multiple_of'],
   ...['predicate', 'min', 'max', 'divisor'],
