@@ -77,7 +77,7 @@ export const runFlags = [
     name: 'force',
     valuePlaceholder: null,
     description:
-      'with --forget, proceed even if data may be unsaved; with --stop, let a standby start even if the final save fails',
+      'with --forget, proceed even if data may be unsaved; with --stop, exit with 0 and let a standby start even if the final save fails',
   },
   {
     name: 'env',

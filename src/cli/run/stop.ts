@@ -65,18 +65,20 @@ export async function sendRunRequest(
   const unsaved = listUnsaved(before, readRunView(folder));
   for (const { folder: data, problem } of unsaved)
     context.printNotice(`NOT SAVED: ${data}: ${problem}`);
-  if (!isActive && context.isForced && unsaved.length > 0 && before?.record?.among === 'one') {
-    const hint = `run this on a standby: doozer run --choose newest ${name}`;
-    context.printNotice(
-      `doozer: --force has no effect on a stopped run; to give up its changes, ${hint}`,
-    );
-  }
   await context.print(`${name} is ${isActive ? 'stopped' : 'not running'}\n`, {
     name,
     stopped: isActive,
     ...(unsaved.length > 0 && { notSaved: unsaved.map((one) => one.folder) }),
   });
-  return status.done;
+  if (unsaved.length === 0) return status.done;
+  // Only a running supervisor can tell the standbys to start without the changes.
+  const isAwaited = before?.record?.among === 'one' && !(isActive && context.isForced);
+  if (context.isForced && !isAwaited) return status.done;
+  const remedy = isAwaited
+    ? `run this on a standby: doozer run --choose newest ${name}`
+    : 'add --force';
+  context.printNotice(`doozer: start ${name} here again to save its changes; to give them up, ${remedy}`);
+  return status.not;
 }
 
 function listUnsaved(before: RunView | null, after: RunView | null): readonly KeptView[] {

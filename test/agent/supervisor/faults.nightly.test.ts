@@ -104,7 +104,7 @@ describe.runIf(isLinux).concurrent.each(dataKinds)('a run whose data moves by %s
       const { site, a, b } = await createPair(context, [...options, ...limit, '--stop-time', '6s']);
       site.removeStore();
       const result = await a.stop(...(way === '--force' ? [way] : []));
-      expect(result).toMatchObject({ code: 0, json: { notSaved: [expect.any(String)] } });
+      expect(result).toMatchObject({ code: way === '--force' ? 0 : 1, json: { notSaved: [expect.any(String)] } });
       site.restoreStore();
       if (way !== '--force') await b.logs('has changes that it could not save');
       if (way === '--choose') expect((await b.run('--choose', 'newest')).code).toBe(0);
@@ -242,7 +242,7 @@ describe.runIf(isLinux).concurrent('the lease watchdog', () => {
       await sleep(10_000);
       expect(await a.status()).toMatchObject({ code: 1 });
       expect(await a.stop('--stop-time', '30s')).toMatchObject({
-        code: 0,
+        code: 1,
         json: { notSaved: [a.path('data')] },
       });
       await a.started.closed;

@@ -92,7 +92,7 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     site.removeStore();
     // The supervisor has the last third of this time to exit.
     expect(await a.stop('--stop-time', '12s')).toMatchObject({
-      code: 0,
+      code: 1,
       err: expect.stringContaining('NOT SAVED'),
       json: { stopped: true, notSaved: [a.path()] },
     });

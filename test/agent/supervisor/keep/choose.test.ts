@@ -37,7 +37,7 @@ it('the status command exits 1 while the backup store is lost or saves are incon
   expect((await run.doozer('shop').exit).code).toBe(1);
 });
 
-it('-stop reports a final save that failed', async () => {
+it('-stop fails if the final save failed, unless it is forced', async () => {
   const run = createTestRun('shop');
   const [data, store] = [join(run.state, 'data'), join(run.state, 'store')];
   for (const path of [data, store]) mkdirSync(path);
@@ -45,8 +45,10 @@ it('-stop reports a final save that failed', async () => {
   await until(() => run.pid() > 0 && Boolean(run.now().kept[0]?.savedAt), 'the first save');
   writeFileSync(join(store, 'started/00000002'), 'another machine');
   const stop = run.doozer('-json', '-stop', 'shop');
-  expect((await stop.exit).code).toBe(0);
+  expect((await stop.exit).code).toBe(1);
   expect(JSON.parse(stop.said.output)).toEqual({ name: 'shop', stopped: true, notSaved: [data] });
+  expect((await run.doozer('-stop', 'shop').exit).code).toBe(1);
+  expect((await run.doozer('-stop', '-force', 'shop').exit).code).toBe(0);
 });
 
 it('ignores a -choose answer that has expired', () => {
