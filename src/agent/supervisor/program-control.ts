@@ -102,7 +102,11 @@ export class ProgramProcesses implements ProgramControl {
     this.#health.watch(findOwn, signal, (health, state) => {
       record.update({ health });
       if (state !== null) report({ kind: 'health', state, reason: health?.reason ?? '' });
-      if (state === 'passing') variables?.unlockRestart();
+      if (state === 'failing') variables?.onFailingCheck();
+      if (state !== 'passing' || variables === null) return;
+      if (health !== null) return variables.onHealthy();
+      // Without a check, only staying alive shows that the program accepts its variables.
+      sleep(limits.runEnvTrialMs, null, { signal }).then(() => variables.onHealthy(), () => {});
     });
     const context = {
       programAgeMs: shell === null ? 0 : processAgeMs(shell),
@@ -135,7 +139,7 @@ export class ProgramProcesses implements ProgramControl {
     if (shell !== null && isAlive(shell))
       await this.#options.runDirectory.writer.untilIdle(this.#skipGrace.signal);
     if (death !== null) {
-      this.#deps.variables?.unlockRestart();
+      this.#deps.variables?.onDeath();
       await this.#recordDeath(death, shell);
     }
     await this.#terminate(shell, graceMs);

@@ -136,6 +136,7 @@ export class Supervisor {
       new ProgramVariables(plan.variables, {
         runDirectory,
         inheritedEnv: originalEnvironment(),
+        stopMs,
         log: this.#log,
         onProblem: (envProblem) => this.#record.update({ envProblem }),
       });

@@ -1,6 +1,7 @@
 // Decides when a program has to restart because its variables from the cluster have changed.
 import { createHash } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
+import { timerMsMax } from '../../base/index.ts';
 import type { RunDirectory } from './run-directory.ts';
 
 type Variables = Readonly<Record<string, string>>;
@@ -18,9 +19,9 @@ export type VariableSource = {
   ) => Promise<void>;
   /**
    * Waits until no other machine is restarting the program, or `signal` aborts. Resolves with a
-   * function that lets the next machine continue. Never rejects.
+   * function that lets the next machine continue, or `null` if there is no lock. Never rejects.
    */
-  readonly lockRestart: (signal: AbortSignal) => Promise<() => void>;
+  readonly lockRestart: (signal: AbortSignal) => Promise<(() => void) | null>;
 };
 
 /** Stores a hash of the program's variables, so that the next supervisor can compare them. */
@@ -35,8 +36,19 @@ type ProgramVariablesDeps = {
   readonly runDirectory: RunDirectory;
   /** The environment to which the variables are added. */
   readonly inheritedEnv: Readonly<Record<string, string | undefined>>;
+  /** How long a restart may take. */
+  readonly stopMs: number;
   readonly log: (line: string) => void;
   readonly onProblem: (problem: string | null) => void;
+};
+
+/** This machine's turn in a rollout. */
+type RestartTurn = {
+  readonly unlock: (() => void) | null;
+  /** The variables that the program was healthy with, or `null` if it was down before the change. */
+  readonly healthyDigest: string | null;
+  timer?: NodeJS.Timeout;
+  isHalted?: boolean;
 };
 
 export class ProgramVariables {
@@ -49,7 +61,8 @@ export class ProgramVariables {
   #latest: { readonly variables: Variables; readonly digest: string } | null = null;
   #startedDigest: string;
   #problem: string | null = null;
-  #releaseRestartLock: (() => void) | null = null;
+  #turn: RestartTurn | null = null;
+  #isDown = false;
 
   constructor(source: VariableSource, deps: ProgramVariablesDeps) {
     this.#source = source;
@@ -69,35 +82,67 @@ export class ProgramVariables {
     return this.#until(() => this.#hasChangedSinceStart, signal);
   }
 
-  /** Like `untilChanged`, but also waits for other machines. Call `unlockRestart` afterwards. */
+  /** Like `untilChanged`, but also waits for other machines. Report the outcome with `onHealthy` or `onDeath`. */
   async untilChangedAndRestartLocked(signal: AbortSignal): Promise<boolean> {
     while (await this.untilChanged(signal)) {
-      if (this.#releaseRestartLock !== null) return true;
+      if (this.#turn !== null) return true;
       const unlock = await this.#source.lockRestart(signal);
       // The change may have been undone meanwhile.
-      if (signal.aborted || !this.#hasChangedSinceStart) unlock();
-      else this.#releaseRestartLock = unlock;
+      if (signal.aborted || !this.#hasChangedSinceStart) unlock?.();
+      else this.#turn = { unlock, healthyDigest: this.#isDown ? null : this.#startedDigest };
     }
     return false;
   }
 
   /** Lets the next machine restart its program. */
-  unlockRestart(): void {
-    this.#releaseRestartLock?.();
-    this.#releaseRestartLock = null;
+  onHealthy(): void {
+    this.#isDown = false;
+    this.#endTurn();
+  }
+
+  onFailingCheck(): void {
+    this.#isDown = true;
+  }
+
+  onDeath(): void {
+    this.#isDown = true;
+    this.#haltOrEndTurn();
   }
 
   /** Returns the variables for a program that is about to start. */
   takeForStart(): Variables {
     this.#startedDigest = this.#latest?.digest ?? '';
     this.#deps.runDirectory.writeFirstLine(digestFile, this.#startedDigest);
+    if (this.#turn !== null) {
+      clearTimeout(this.#turn.timer);
+      const delayMs = Math.min(this.#deps.stopMs, timerMsMax);
+      this.#turn.timer = setTimeout(() => this.#haltOrEndTurn(), delayMs).unref();
+    }
     return this.#latest?.variables ?? {};
   }
 
   close(): Promise<void> {
-    this.unlockRestart();
+    this.#endTurn();
     this.#closing.abort();
     return this.#following;
+  }
+
+  /** Keeps the other machines waiting after a failed restart, unless the new variables cannot be its cause. */
+  #haltOrEndTurn(): void {
+    const turn = this.#turn;
+    if (!turn?.unlock || [null, this.#startedDigest].includes(turn.healthyDigest))
+      return this.#endTurn();
+    if (turn.isHalted) return;
+    turn.isHalted = true;
+    this.#deps.log(
+      'the rollout is halted, because the program is not healthy with the new variables; the remaining instances keep theirs until you correct the values',
+    );
+  }
+
+  #endTurn(): void {
+    clearTimeout(this.#turn?.timer);
+    this.#turn?.unlock?.();
+    this.#turn = null;
   }
 
   get #hasChangedSinceStart(): boolean {

@@ -73,6 +73,8 @@ export const supervisorLimits = {
   /** Changes to those files are applied after a pause this long, or at the latest after the maximum. */
   runEnvQuietMs: 1000,
   runEnvDelayMsMax: 30_000,
+  /** A program without a health check must run this long with new variables before the next instance gets them. */
+  runEnvTrialMs: 5000,
   /** The output lines recorded when a program dies, and the length at which each is truncated. */
   runLinesKept: 10,
   runLineCharactersMax: 300,

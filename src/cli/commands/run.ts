@@ -111,7 +111,8 @@ With --env-from, the files below a directory in the cluster become environment v
 /config/web/PORT becomes PORT, and /config/web/DB/HOST becomes DB__HOST, as in "doozer export --format env". The program
 starts once they have been read, and restarts after each burst of changes. If the cluster is unreachable or a value is not
 text, it keeps its previous variables. Variables such as PATH, LD_PRELOAD and NODE_OPTIONS need --env-allow. After exit
-status 78, the run waits for the next change.
+status 78, the run waits for the next change. Instances restart one at a time. If one does not become healthy, the rest keep
+their variables until you correct the value.
 
 A kept directory moves between machines with the program, through a store (a directory or s3://BUCKET/PREFIX):
 
@@ -119,7 +120,7 @@ A kept directory moves between machines with the program, through a store (a dir
 
 The directory is loaded before the program starts, unless this machine has the latest data. It is saved every minute and
 after a stop. With --one, you can use your own commands instead: --save CMD and --load CMD. If the final save keeps failing,
---stop prints NOT SAVED, and the standbys wait for the changes, at most for --unsaved-wait. If every way to continue would
+--stop exits with 1, and the standbys wait for the changes, at most for --unsaved-wait. If every way to continue would
 discard data, the run prints the choices, and "doozer run --choose CHOICE NAME" selects one. A machine whose --keep or --save
 differs from that of the last start refuses to stand by, so change these options first where the program ran last.
 
@@ -214,7 +215,7 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
   const cluster = flags.local ? localOnly : await createClusterPlan(context, runDirectory, times);
   const cwd = getWorkingDirectory(terminal.env);
   const checks = await createChecks(flags, cluster.serviceAddress, cwd);
-  const variables = await createVariableSource(context, runDirectory.name, times.stopMs);
+  const variables = await createVariableSource(context, runDirectory.name);
   const data = await parseDataOptions(context, runDirectory);
   const unsavedWaitMs = parseUnsavedWait(flags, data);
   const {

@@ -1,6 +1,7 @@
 // Implements `--env-from`: follows directories in the cluster and reports them as variables.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { VariableSource } from '../../agent/supervisor/index.ts';
-import { limits, timerMsMax, truncateForMessage } from '../../base/index.ts';
+import { getErrorCode, limits, truncateForMessage } from '../../base/index.ts';
 import { type Client, walkTogether } from '../../client/index.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClusterPath } from '../files/listing.ts';
@@ -14,7 +15,6 @@ import { runUsageError } from './usage-error.ts';
 export async function createVariableSource(
   context: RunContext,
   name: string,
-  stopMs: number,
 ): Promise<VariableSource | null> {
   const { allowed, paths } = parseEnvFlags(context.flags);
   if (paths.length === 0) return null;
@@ -44,8 +44,7 @@ export async function createVariableSource(
         else if (last !== null) report(last);
       });
     },
-    lockRestart: async (signal) =>
-      hasPeers && connected !== null ? lockRestart(connected, name, stopMs, signal) : () => {},
+    lockRestart: async (signal) => (hasPeers ? lockRestart(() => connected, name, signal) : null),
   };
 }
 
@@ -131,26 +130,24 @@ async function readAtOneRevision(
   }));
 }
 
-/**
- * Takes the lock under which the instances of a service restart one at a time. It is released after
- * `stopMs` at the latest, so that an instance that never recovers does not block the others.
- */
-export async function lockRestart(
-  client: Client,
+/** Takes the lock under which the instances of a service restart one at a time. */
+async function lockRestart(
+  getClient: () => Client | null,
   name: string,
-  stopMs: number,
   signal: AbortSignal,
-): Promise<() => void> {
-  // Without the lock, for example for lack of permission, the instances restart together.
-  const lock = await client
-    .lock(`/run/${name}/env-restart`, { signal, body: describeThisProcess() })
-    .catch(() => null);
-  const unlock = (): void => {
-    clearTimeout(timer);
-    lock?.release().catch(() => undefined);
-  };
-  const timer = setTimeout(unlock, Math.min(stopMs, timerMsMax)).unref();
-  return unlock;
+): Promise<(() => void) | null> {
+  while (!signal.aborted) {
+    try {
+      const options = { signal, body: describeThisProcess() };
+      const lock = await getClient()?.lock(`/run/${name}/env-restart`, options);
+      if (lock) return () => void lock.release().catch(() => undefined);
+    } catch (error) {
+      // A run that may only read has no lock. After any other failure, a rollout may be halted.
+      if (getErrorCode(error) === 'ERR_ACCESS_DENIED') break;
+    }
+    await sleep(limits.runEnvQuietMs, null, { signal }).catch(() => null);
+  }
+  return null;
 }
 
 // Converts the files of `--env-from` to environment variables.

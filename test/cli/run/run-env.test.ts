@@ -79,16 +79,32 @@ it('adopts a program without restarting it, and then applies the next change @sl
   expect(said.output.match(/restarting web/g)).toHaveLength(1);
 });
 
-it('keeps the restart lock if the stop time exceeds the longest delay of a timer', async () => {
-  const client = node.client();
-  const countHolders = async () => (await client.walk('/run/slow/env-restart/*').toArray()).length;
-  const unlock = await lockRestart(client, 'slow', 2 ** 32, new AbortController().signal);
-  // A timer that has overflowed fires before this one, and its release precedes the write.
-  await new Promise((resolve) => setTimeout(resolve, 1));
-  await client.set('/after-the-timer', '');
-  expect(await countHolders()).toBe(1);
-  unlock();
-  await until(async () => (await countHolders()) === 0, 'the lock is released');
+it('halts a rollout at the first instance that fails, until the value is corrected @slow', async () => {
+  const countQueue = async () =>
+    (await node.client().walk('/run/web/env-restart/*').toArray()).length;
+  await node.fill('/roll', { A: '1' });
+  const runs = ['a', 'b'].map((id) => start('/roll', node.address(), '--id', id));
+  await Promise.all(runs.map(({ see }) => see('got 1')));
+  await node.fill('/roll', { A: 'wrong' });
+  const hasHalted = ({ said }) => said.output.includes('the rollout is halted');
+  await until(async () => runs.some(hasHalted) && (await countQueue()) === 2, 'the halt');
+  const [failed, spared] = hasHalted(runs[0]) ? runs : runs.toReversed();
+  await failed.see('waiting for the variables to change');
+  await node.fill('/roll', { A: '2' });
+  await spared.see('got 2');
+  expect(failed.events()).toEqual(['got 1 ', 'stopping', 'got 2 ']);
+  expect(spared.events()).toEqual(['got 1 ', 'stopping', 'got 2 ']);
+
+  await until(async () => (await countQueue()) === 0, 'the end of the rollout');
+  await node.fill('/roll', { A: 'wrong' });
+  const isDown = ({ now }) => now().record.envProblem !== null;
+  await until(() => runs.some(isDown), 'the second halt');
+  const [down, up] = isDown(runs[0]) ? runs : runs.toReversed();
+  const { keepers } = down.now();
+  for (const pid of keepers) process.kill(pid, 'SIGSTOP');
+  await node.fill('/roll', { A: '3' });
+  for (const pid of keepers) process.kill(pid, 'SIGKILL');
+  await up.see('got 3');
 });
 
 it('gives --env precedence over --env-from, and warns about NODE_OPTIONS of the supervisor @slow', async () => {
