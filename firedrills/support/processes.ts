@@ -12,6 +12,18 @@ import { type CommandResult, Subprocess } from './subprocess.ts';
 export const top = fileURLToPath(new URL('../../..', import.meta.url));
 const doozerFile = join(top, 'bin', 'doozer.js');
 
+/** Names a node's default directory explicitly, as a node with seeds or a secret must. `--data-dir` overrides it. */
+function chooseDataDirectory(args: readonly string[]): Record<string, string> {
+  const find = (flag: RegExp) => args.findLast((_, i) => flag.test(args[i - 1] ?? ''));
+  const listen = find(/^--?(l|listen)$/);
+  if (listen === undefined || !args[0]?.startsWith('-') || find(/^--?config$/)) return {};
+  const name = listen
+    .replace(/^:/, '0.0.0.0:')
+    .replace(/[[\]]/g, '')
+    .replace(/:(\d+)$/, '-$1');
+  return { DOOZERD_DATA_DIR: `./${find(/^--?(c|cluster)$/) ?? 'local'}.doozer/${name}` };
+}
+
 /** A doozerd process started by a drill. */
 export class Doozerd extends Subprocess {
   readonly address: string;
@@ -34,8 +46,12 @@ export class Doozerd extends Subprocess {
     const command = [...via, process.execPath, join(release, 'bin', 'doozerd.js'), ...args];
     super(command, {
       cwd: directory,
-      // Such a node is in the drill's own network. The latest release rejects the flag, but not this.
-      ...(via.length > 0 && { env: { ...process.env, DOOZERD_INSECURE: 'true' } }),
+      env: {
+        ...process.env,
+        ...chooseDataDirectory(args),
+        // Such a node is in the drill's own network. The latest release rejects the flag, but not this.
+        ...(via.length > 0 && { DOOZERD_INSECURE: 'true' }),
+      },
       logFile: join(directory, `${address.replace(':', '-')}.log`),
     });
     this.address = address;

@@ -106,7 +106,10 @@ export class ProgramProcesses implements ProgramControl {
       if (state !== 'passing' || variables === null) return;
       if (health !== null) return variables.onHealthy();
       // Without a check, only staying alive shows that the program accepts its variables.
-      sleep(limits.runEnvTrialMs, null, { signal }).then(() => variables.onHealthy(), () => {});
+      sleep(limits.runEnvTrialMs, null, { signal }).then(
+        () => variables.onHealthy(),
+        () => {},
+      );
     });
     const context = {
       programAgeMs: shell === null ? 0 : processAgeMs(shell),

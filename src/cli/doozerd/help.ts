@@ -6,8 +6,8 @@ const helpWidth = 120;
 
 export const doozerdExamples = `  doozerd
   doozerd --config prod.yaml
-  doozerd --cluster prod --listen 10.0.0.1 --secret-file secret --seed 10.0.0.1,10.0.0.2,10.0.0.3
-  doozerd --cluster prod --listen 10.0.0.4 --secret-file secret --join 10.0.0.1
+  doozerd --cluster prod --data-dir data --listen 10.0.0.1 --secret-file secret --seed 10.0.0.1,10.0.0.2,10.0.0.3
+  doozerd --cluster prod --data-dir data --listen 10.0.0.4 --secret-file secret --join 10.0.0.1
   DOOZERD_LOG_LEVEL=debug doozerd --config /etc/doozer/doozerd.yaml --print-config`;
 
 const secretVariables = settingSpecs

@@ -17,7 +17,7 @@ import { releaseVersion } from '../version.ts';
 import { dataDirectoryCommands, runDataDirectoryCommand } from './doozerd-data-directory.ts';
 import { doozerdUsage } from './help.ts';
 import { loadSettings } from './load-settings.ts';
-import { reportEtcdVariables, reportMistakes } from './mistakes.ts';
+import { reportEtcdVariables, reportMistakes, requireDataDirectory } from './mistakes.ts';
 import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
 import { daemonOptions } from './options.ts';
 import { formatSettings } from './print-config.ts';
@@ -151,6 +151,7 @@ async function runDaemon(
   printStopError: (line: string) => void,
   afterStart?: (daemon: Daemon) => Promise<void>,
 ): Promise<void> {
+  requireDataDirectory(options);
   // Imported lazily, so that help and usage errors print immediately.
   const { fitHeapToHiddenLimit, startDaemon, tuneGarbageCollection } = await import(
     '../../server/daemon/index.ts'

@@ -1,7 +1,8 @@
 // Finds settings that are valid but almost certainly not what the operator meant. A new node refuses
 // them. A node that already has data only warns, because its cluster may depend on the literal value.
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import type { DaemonOptions } from '../../server/daemon/index.ts';
 import { findEtcdVariable } from '../doozer-etcd/flags.ts';
 import type { Terminal } from '../terminal.ts';
 import { isPathSetting, type SettingSpec, settingSpecs, variableName } from './names.ts';
@@ -20,6 +21,20 @@ const placeholder =
 /** The options for which "true" or "false" is a meaningful value, besides the switches. */
 const takesBoolean = ['web', 'cluster'];
 
+const hasNode = (dataDirectory: string | null): boolean =>
+  dataDirectory !== null && existsSync(join(dataDirectory, 'node'));
+
+/** The default depends on the working directory and the address, so a restart could otherwise create an empty cluster. */
+export function requireDataDirectory({
+  dataDirectory,
+  dataDirectoryRequiredBy,
+}: DaemonOptions): void {
+  if (dataDirectoryRequiredBy === undefined || hasNode(dataDirectory)) return;
+  throw badUsageError(
+    `a new node with ${dataDirectoryRequiredBy} needs --data-dir, and there is no node in "${resolve(dataDirectory ?? '')}". If this node has run before, give the directory that has its data. Otherwise give a new one, such as /var/lib/doozer/data, or "none" to keep the data in memory`,
+  );
+}
+
 /** @throws CliError for the first mistake, unless `dataDirectory` belongs to a node already. */
 export function reportMistakes(
   settings: Settings,
@@ -29,8 +44,7 @@ export function reportMistakes(
   for (const spec of settingSpecs) {
     const mistake = findLiteral(spec, settings.get(spec.name));
     if (mistake === null) continue;
-    if (dataDirectory === null || !existsSync(join(dataDirectory, 'node')))
-      throw badUsageError(mistake);
+    if (!hasNode(dataDirectory)) throw badUsageError(mistake);
     printError(`doozerd: warning: ${mistake}`);
   }
 }

@@ -1,5 +1,6 @@
 // Parses the settings of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
-import { parseByteSize, parseLongDuration } from '../../base/index.ts';
+import { isLoopback, parseByteSize, parseLongDuration } from '../../base/index.ts';
+import { getAddressHost } from '../../io/addresses/index.ts';
 import {
   type NumberSpec,
   nodeOptions,
@@ -48,12 +49,33 @@ export function daemonOptions(
     ...(isDefaultWeb && { web: 'default', isWebAddressExplicit: false }),
     ...(!settings.has('data-dir') && {
       dataDirectory: defaultDataDirectory(config.clusterName, config.listen),
+      ...findProductionSign(settings, config),
     }),
     version,
   };
 }
 
-function defaultDataDirectory(clusterName: string, listen: string): string {
+/**
+ * Finds a setting which shows that the node is more than an experiment. A replica stores only a copy. The original
+ * doozerd has no data directory, so its way of naming a cluster to a peer and its variables are exempt.
+ */
+function findProductionSign(
+  settings: Settings,
+  { isReplica, listen }: Pick<DaemonOptions, 'isReplica' | 'listen'>,
+): Pick<DaemonOptions, 'dataDirectoryRequiredBy'> {
+  const has = (name: string) =>
+    settings.has(name) && settings.get(name)?.source !== 'original-variable';
+  const sign = [
+    has('cluster') && !settings.has('join') && !settings.has('boot-uri') && 'a cluster name',
+    has('seed') && 'seeds',
+    has('secret') && 'a secret',
+    has('backup') && 'a backup',
+    !isLoopback(getAddressHost(listen)) && 'a public address',
+  ].find((one) => one !== false);
+  return sign === undefined || isReplica ? {} : { dataDirectoryRequiredBy: sign };
+}
+
+export function defaultDataDirectory(clusterName: string, listen: string): string {
   const addressName = listen.replace(/^\[(.*)\]/, '$1').replace(/:([0-9]+)$/, '-$1');
   const path = `./${clusterName}.doozer/${addressName}`;
   // Windows does not allow colons in file names.

@@ -1,4 +1,5 @@
 import { formatShellCommand } from '../../base/index.ts';
+import { defaultDataDirectory } from '../doozerd/options.ts';
 import type { ClusterPlan } from './plan.ts';
 
 export type InitResult = {
@@ -24,6 +25,12 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
   const { store } = plan;
   const config = ['--config', toPath(serverFile)];
   const ownListen = plan.needsOwnListen ? ['--listen', plan.listen, dataDirectory] : [];
+  const toOwnOptions = (seed: string) => [
+    '--listen',
+    seed,
+    '--data-dir',
+    defaultDataDirectory(plan.name, seed),
+  ];
   const step = (text: string, ...commands: readonly string[]): string =>
     [text, ...commands.map((command) => `  ${command}`)].join('\n');
   const steps = [
@@ -38,12 +45,12 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
       plan.isLoopback
         ? 'Start the nodes:'
         : `Copy ${serverFile} to each server with "scp -p", which keeps it private, and run there:`,
-      ...(plan.needsOwnListen ? plan.seeds.map((seed) => ['--listen', seed]) : [[]]).map((listen) =>
+      ...(plan.needsOwnListen ? plan.seeds.map(toOwnOptions) : [[]]).map((listen) =>
         formatShellCommand(['doozerd', ...config, ...listen]),
       ),
     ),
     plan.dataDirectory === null
-      ? 'A node stores its data below its working directory, so always start it in the same one.'
+      ? 'These data directories are relative, so always start a node in the same working directory.'
       : `A node stores its data in ${plan.dataDirectory}, beside ${serverFile}.`,
     step(
       'Check the cluster, and create a URI for each application:',

@@ -22,7 +22,7 @@ export type ClusterPlan = {
   /** True if `listen` suits only the first seed, as when all nodes share a machine. */
   readonly needsOwnListen: boolean;
   readonly isLoopback: boolean;
-  /** Relative to the file. `null` if the nodes may share a machine, and so need their default. */
+  /** Relative to the file. `null` if the nodes may share a machine, and so each needs its own. */
   readonly dataDirectory: string | null;
   /** `null` for no backup. */
   readonly store: string | null;

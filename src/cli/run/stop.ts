@@ -77,7 +77,9 @@ export async function sendRunRequest(
   const remedy = isAwaited
     ? `run this on a standby: doozer run --choose newest ${name}`
     : 'add --force';
-  context.printNotice(`doozer: start ${name} here again to save its changes; to give them up, ${remedy}`);
+  context.printNotice(
+    `doozer: start ${name} here again to save its changes; to give them up, ${remedy}`,
+  );
   return status.not;
 }
 

@@ -37,6 +37,8 @@ export type DaemonOptions = InstanceOptions &
     readonly web: string | null;
     /** True if the operator set `web`. A port conflict is then an error. */
     readonly isWebAddressExplicit: boolean;
+    /** Set if `dataDirectory` is the default, which a new node must not use because of this setting. */
+    readonly dataDirectoryRequiredBy?: string;
     /** Allows a start that is open to other machines, or that lacks a recorded secret or TLS. */
     readonly isInsecure?: boolean;
     /** Lets the web view change data. */

@@ -48,6 +48,12 @@ export function resolveNodeConfig(options: StartNodeOptions): EmbeddedNodeConfig
     throw new RangeError(mustBe('timeoutMs', timeoutMs, `a whole number from 1 to ${timerMsMax}`));
   }
   const config = resolveConfig(toValues(options), frontEnd, fileURLToPath(copier));
+  const hasPeers = (options.seed?.length ?? 0) + config.attach.length > 0;
+  if (hasPeers && !config.isReplica && options.data === undefined) {
+    throw new TypeError(
+      'A node with "seed" or "attach" needs the option "data": a directory, or null to keep the data in memory, where it is lost if all nodes stop',
+    );
+  }
   const advertise =
     config.advertise === undefined ? null : parseAdvertisedAddress(config.advertise);
   return { ...config, ...(advertise !== null && { advertise }) };
@@ -68,7 +74,7 @@ function checkTypes(options: object, prefix: string): void {
     if (type === undefined) {
       throw new TypeError(`There is no option "${name}"; ${optionHint(key, known)}`);
     }
-    if (value === undefined) continue;
+    if (value === undefined || (name === 'data' && value === null)) continue;
     checkType(name, value, type);
     if (type === 'object') checkTypes(value, `${name}.`);
   }
@@ -100,7 +106,7 @@ function toValues(options: StartNodeOptions): OptionValues {
   const store = backup?.store ?? '';
   return {
     ...Object.fromEntries(sharedOptionEntries.map(([name]) => [name, given[name]])),
-    data: absolute(data),
+    data: absolute(data ?? undefined),
     ...(tls && {
       'tls.certFile': absolute(tls.certFile ?? ''),
       'tls.keyFile': absolute(tls.keyFile ?? ''),

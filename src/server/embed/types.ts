@@ -16,10 +16,11 @@ export type StartNodeOptions = {
    */
   readonly advertise?: string;
   /**
-   * The data directory. Without one the node runs in memory: it is a new node on every start, and
-   * the cluster's data is lost if all its nodes stop. (--data-dir)
+   * The data directory, or `null` to run in memory: the node is then new on every start, and the
+   * cluster's data is lost if all its nodes stop. A member with `seed` or `attach` must choose.
+   * Otherwise the default is `null`. (--data-dir)
    */
-  readonly data?: string;
+  readonly data?: string | null;
   /**
    * The advertised addresses of all initial nodes, including this one. Give every node the same
    * list. They bootstrap one cluster together, only once. (--seed)

@@ -104,7 +104,10 @@ describe.runIf(isLinux).concurrent.each(dataKinds)('a run whose data moves by %s
       const { site, a, b } = await createPair(context, [...options, ...limit, '--stop-time', '6s']);
       site.removeStore();
       const result = await a.stop(...(way === '--force' ? [way] : []));
-      expect(result).toMatchObject({ code: way === '--force' ? 0 : 1, json: { notSaved: [expect.any(String)] } });
+      expect(result).toMatchObject({
+        code: way === '--force' ? 0 : 1,
+        json: { notSaved: [expect.any(String)] },
+      });
       site.restoreStore();
       if (way !== '--force') await b.logs('has changes that it could not save');
       if (way === '--choose') expect((await b.run('--choose', 'newest')).code).toBe(0);

@@ -112,7 +112,16 @@ describe('doozer init', () => {
   it('gives a node that denies anonymous reads, and a backup that its file alone restores @slow', async () => {
     const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     await init('prod', '--seed', addresses.join(), '--backup', store);
-    const alone = ['--seed', addresses[0], '--min-voters', '1', '--web', 'false'];
+    const alone = [
+      '--seed',
+      addresses[0],
+      '--min-voters',
+      '1',
+      '--web',
+      'false',
+      '--data-dir',
+      'data',
+    ];
     const words = [join(start, 'bin/doozerd.js'), '--config', 'prod.yaml', ...alone];
     const node = spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'pipe'] });
     onTestFinished(() => void node.kill('SIGKILL'));
@@ -271,6 +280,17 @@ describe('mistakes', () => {
     const terminal = new FakeTerminal('', {});
     expect(await doozerd(['--config', 'prod.yaml'], terminal, async () => {})).toBe(2);
     expect(terminal.errors).toContain('"web" is indented');
+  });
+
+  it('prints a data directory for each node that shares a machine', async () => {
+    const { output } = await init(
+      'prod',
+      '--seed',
+      '127.0.0.1:1,127.0.0.1:2,127.0.0.1:3',
+      '--backup',
+      'none',
+    );
+    expect(output).toContain('--listen 127.0.0.1:2 --data-dir ./prod.doozer/127.0.0.1-2\n');
   });
 
   it('doozerd finds its data from another working directory', async () => {

@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { lockRestart } from '../../../src/cli/run/env-from.ts';
 import { put } from '../../../src/client/index.ts';
 import { createTestRun, until } from '../../agent/supervisor/runs.ts';
 import { silentPort } from '../../client/fake-server.ts';
+import { findFreeAddress } from '../../support/free-addresses.ts';
 import { useRealNode } from '../real-node.ts';
 
 const node = useRealNode();
@@ -79,33 +79,57 @@ it('adopts a program without restarting it, and then applies the next change @sl
   expect(said.output.match(/restarting web/g)).toHaveLength(1);
 });
 
-it('halts a rollout at the first instance that fails, until the value is corrected @slow', async () => {
-  const countQueue = async () =>
-    (await node.client().walk('/run/web/env-restart/*').toArray()).length;
-  await node.fill('/roll', { A: '1' });
-  const runs = ['a', 'b'].map((id) => start('/roll', node.address(), '--id', id));
-  await Promise.all(runs.map(({ see }) => see('got 1')));
-  await node.fill('/roll', { A: 'wrong' });
-  const hasHalted = ({ said }) => said.output.includes('the rollout is halted');
-  await until(async () => runs.some(hasHalted) && (await countQueue()) === 2, 'the halt');
-  const [failed, spared] = hasHalted(runs[0]) ? runs : runs.toReversed();
-  await failed.see('waiting for the variables to change');
-  await node.fill('/roll', { A: '2' });
-  await spared.see('got 2');
-  expect(failed.events()).toEqual(['got 1 ', 'stopping', 'got 2 ']);
-  expect(spared.events()).toEqual(['got 1 ', 'stopping', 'got 2 ']);
+const server = `const { A } = process.env;
+if (A === 'wrong') process.exit(78);
+process.on('SIGTERM', () => process.stdout.write('stopping\\n', () => process.exit()));
+require('net').createServer().listen(process.argv[1], () => console.log('got', A, ''));`;
 
-  await until(async () => (await countQueue()) === 0, 'the end of the rollout');
-  await node.fill('/roll', { A: 'wrong' });
-  const isDown = ({ now }) => now().record.envProblem !== null;
-  await until(() => runs.some(isDown), 'the second halt');
-  const [down, up] = isDown(runs[0]) ? runs : runs.toReversed();
-  const { keepers } = down.now();
-  for (const pid of keepers) process.kill(pid, 'SIGSTOP');
-  await node.fill('/roll', { A: '3' });
-  for (const pid of keepers) process.kill(pid, 'SIGKILL');
-  await up.see('got 3');
-});
+async function startInstance(directory, check) {
+  const port = (await findFreeAddress()).split(':')[1];
+  const run = createTestRun('web', { DOOZER_URI: node.address() });
+  const options = ['--env-from', directory, '--port', port, '--check', check, '--drain', '0'];
+  const { said } = run.doozer(...options, 'web', '--', process.execPath, '-e', server, port);
+  const see = (text) => until(() => said.output.includes(text), text);
+  return { ...run, said, see, events: () => said.output.match(/^(got|stopping).*/gm) };
+}
+
+it.each(['tcp', 'none'])(
+  'halts a rollout at the first instance that fails, with --check %s @slow',
+  async (check) => {
+    const countQueue = async () =>
+      (await node.client().walk('/run/web/env-restart/*').toArray()).length;
+    await node.fill('/roll', { A: '1' });
+    const runs = [await startInstance('/roll', check), await startInstance('/roll', check)];
+    await Promise.all(runs.map(({ see }) => see('got 1')));
+    await until(
+      () => runs.every(({ now }) => check === 'none' || now().record.health?.state === 'passing'),
+      'their health',
+    );
+    await node.fill('/roll', { A: 'wrong' });
+    const hasHalted = ({ said }) => said.output.includes('the rollout is halted');
+    await until(async () => runs.some(hasHalted) && (await countQueue()) === 2, 'the halt');
+    const [failed, spared] = hasHalted(runs[0]) ? runs : runs.toReversed();
+    await failed.see('waiting for the variables to change');
+    await node.fill('/roll', { A: '2' });
+    await spared.see('got 2');
+    expect(failed.events()).toEqual(['got 1 ', 'stopping', 'got 2 ']);
+    expect(spared.events()).toEqual(['got 1 ', 'stopping', 'got 2 ']);
+
+    if (check === 'none') return;
+
+    // A dead instance must not block the next rollout.
+    await until(async () => (await countQueue()) === 0, 'the end of the rollout');
+    await node.fill('/roll', { A: 'wrong' });
+    const isDown = ({ now }) => now().record.envProblem !== null;
+    await until(() => runs.some(isDown), 'the second halt');
+    const [down, up] = isDown(runs[0]) ? runs : runs.toReversed();
+    const { keepers } = down.now();
+    for (const pid of keepers) process.kill(pid, 'SIGSTOP');
+    await node.fill('/roll', { A: '3' });
+    for (const pid of keepers) process.kill(pid, 'SIGKILL');
+    await up.see('got 3');
+  },
+);
 
 it('gives --env precedence over --env-from, and warns about NODE_OPTIONS of the supervisor @slow', async () => {
   await node.fill('/own', { A: 'cluster', 'db/host': 'x' });

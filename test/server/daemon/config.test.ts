@@ -38,7 +38,8 @@ async function fromCommandLine(line: string) {
   return withoutProgram(config);
 }
 
-const fromLibrary = (options: object) => withoutProgram(resolveNodeConfig(options));
+const fromLibrary = (options: object) =>
+  withoutProgram(resolveNodeConfig({ data: null, ...options }));
 const withoutProgram = (config) => ({
   ...config,
   backup: config.backup && { ...config.backup, program: '' },

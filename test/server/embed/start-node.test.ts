@@ -66,6 +66,7 @@ describe('an embedded node', () => {
       const over = new AbortController();
       const start = startNode({
         ...others,
+        data: null,
         signal: over.signal,
         log: ({ msg }) => ['waiting', 'not attached yet'].includes(msg) && isWaiting(),
       });
@@ -96,7 +97,7 @@ describe('an embedded node', () => {
 
   test('also reports what it was waiting for when it logs to standard error @slow', async () => {
     // Unlike `attach`, a seed is awaited for longer than any of the timeouts.
-    const options = { seed: ['127.0.0.1:1', '127.0.0.1:2'], logLevel: 'info' } as const;
+    const options = { seed: ['127.0.0.1:1', '127.0.0.1:2'], data: null, logLevel: 'info' } as const;
     // A busy machine may need a longer timeout to get as far as the wait.
     let attempts = 0;
     const start = () => startNode({ ...options, timeoutMs: 1000 * 2 ** attempts++ }).catch(String);
@@ -118,6 +119,8 @@ test('rejects invalid options before starting anything', async () => {
       { seed: ['a'], attach: ['b'] },
       'TypeError: The option "seed" cannot be combined with "attach"',
     ],
+    [{ seed: ['a'] }, 'TypeError: A node with "seed" or "attach" needs the option "data"'],
+    [{ attach: ['a'] }, 'TypeError: A node with "seed" or "attach" needs the option "data"'],
     [{ secret: 12 }, 'TypeError: The option "secret" must be of type string, not number'],
     [{ readOnlySecret: 'x' }, 'TypeError: The option "readOnlySecret" requires "secret"'],
     [{ minVoters: 99 }, 'RangeError: The option "minVoters" must be a whole number from 1 to 15'],

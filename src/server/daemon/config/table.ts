@@ -63,7 +63,7 @@ export const nodeOptions = {
     flag: 'data-dir',
     removedNames: ['data'],
     placeholder: 'dir',
-    help: 'the data directory, or "none" to keep data in memory (default ./CLUSTER.doozer/HOST-PORT)',
+    help: 'the data directory, or "none" to keep data in memory; required for a new node with a cluster name, seeds, a secret, a backup or a public address (default ./CLUSTER.doozer/HOST-PORT)',
     format: matching('the name of a directory', (text) => text !== ''),
   },
   seed: {

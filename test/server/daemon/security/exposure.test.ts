@@ -75,7 +75,7 @@ describe.runIf(canIsolate && hasPrograms('ip'))('in a network of its own @slow',
     const lines = ['-l :8046', '-l 10.0.0.1', '-w 0.0.0.0', '--etcd :2379'];
     const embedded = `import("${top}dist/lib/node.js").then((m) => m.startNode({ listen: ":0", data: "d" })).catch((e) => console.error(e.message))`;
     const { files, stderr, stdout } = runIsolated(
-      `${lines.map((line) => `doozerd ${line}; echo $?`).join('\n')}\n"$NODE" -e '${embedded}'`,
+      `${lines.map((line) => `doozerd ${line} --data-dir d; echo $?`).join('\n')}\n"$NODE" -e '${embedded}'`,
     );
     expect(stderr.match(/Cannot listen on \S+ without a secret/g), stderr).toHaveLength(5);
     expect(stdout).toBe('1\n'.repeat(4));
