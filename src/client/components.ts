@@ -27,8 +27,6 @@ export type ClientComponents = {
   readonly heldLocks: HeldLocks;
   readonly holders: LockHolders;
   readonly leases: ClientLeases;
-  /** Reports the first likely programming mistake, and ignores later ones. */
-  readonly warnOnce: (text: string) => void;
   readonly keepAlives: ClientKeepAlives;
   readonly connectionEvents: ConnectionEvents;
   readonly privateFiles: PrivateFiles | undefined;
@@ -89,11 +87,6 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   connectionEvents.getListeners('connected').add(watchQueue.onCapacity);
   const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);
-  let { warn } = deps;
-  const warnOnce = (text: string): void => {
-    warn?.(text);
-    warn = undefined;
-  };
   return {
     cleanups,
     drainController: new AbortController(),
@@ -108,7 +101,6 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     requests,
     sendFenced: null,
     sessions,
-    warnOnce,
     watchQueue,
   };
 }

@@ -1,4 +1,4 @@
-import { ClusterError, truncateForMessage } from '../base/index.ts';
+import { ClusterError } from '../base/index.ts';
 import {
   checkFunction,
   checkInteger,
@@ -22,7 +22,7 @@ import {
   readRules,
   watchRules,
 } from './arguments/options.ts';
-import type { PathPrefix } from './arguments/path-prefix.ts';
+import { checkAbsolute, type PathPrefix } from './arguments/path-prefix.ts';
 import {
   type DeleteOptions,
   parseCountOptions,
@@ -237,7 +237,7 @@ export class Namespace {
    */
   async read(path: string, options: ReadOptions = {}): Promise<Reading> {
     const action = `Cannot get ${checkString(path, 'path')}`;
-    this.#warnIfRelative(path);
+    checkAbsolute(path);
     const captured = captureOptions(options, readRules);
     const reply = await this.#requests.read(
       action,
@@ -804,21 +804,10 @@ export class Namespace {
     return this.#requests.fetchRevision(captureOptions(options, callRules));
   }
 
-  /**
-   * Only warns, because reading a relative path has always returned nothing and programs may rely
-   * on that.
-   */
-  #warnIfRelative(path: string): void {
-    if (path.startsWith('/')) return;
-    this.#components.warnOnce(
-      `No file can exist at "${truncateForMessage(path)}": a path must start with a slash`,
-    );
-  }
-
   /** Returns the metadata of the file or directory at `path`, or `null` if it does not exist. */
   async stat(path: string, options: ReadOptions = {}): Promise<FileStat | null> {
     const action = `Cannot stat ${checkString(path, 'path')}`;
-    this.#warnIfRelative(path);
+    checkAbsolute(path);
     const captured = captureOptions(options, readRules);
     const reply = await this.#requests.read(
       action,

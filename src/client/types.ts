@@ -22,8 +22,6 @@ export type ClientDeps = {
   readonly logger?: Logger;
   /** Called once, when the client is closed. */
   readonly closed?: () => void;
-  /** Reports a likely programming mistake that is not an error. */
-  readonly warn?: (text: string) => void;
   readonly diagnostics?: Diagnostics;
   /** Without it, a nested `withLock` is not detected. */
   readonly lockContext?: LockContext;

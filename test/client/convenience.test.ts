@@ -121,14 +121,11 @@ describe('a client', () => {
     expect(() => client.on('connected', undefined as never)).toThrow(TypeError);
   });
 
-  it('warns once about a path without a leading slash', async () => {
-    const warn = vi.fn();
-    const client = new World().client({}, 1, { warn });
-    expect(await client.get('config')).toBeNull();
-    expect(await client.stat('config')).toBeNull();
-    expect(warn.mock.calls).toEqual([
-      ['No file can exist at "config": a path must start with a slash'],
-    ]);
+  it('rejects a read of a path without a leading slash', async () => {
+    const client = new World().client();
+    for (const read of [client.get, client.stat])
+      await expect(read('config')).rejects.toMatchObject({ code: 'ERR_BAD_PATH' });
+    expect(await client.get('/config')).toBeNull();
   });
 
   it('ends follow() without an error when it is closed', async () => {

@@ -27,7 +27,7 @@ export class PathPrefix {
   /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */
   prepend(path: string): string {
     if (this.#directory === '') return path;
-    if (!path.startsWith('/')) throw badPathError(path, 'it must start with a slash');
+    checkAbsolute(path);
     return this.#directory + path;
   }
 
@@ -69,6 +69,11 @@ export class PathPrefix {
       ? item
       : { ...item, path: item.path.slice(this.#directory.length) };
   }
+}
+
+/** @throws ERR_BAD_PATH. A node would report a relative path as a missing file. */
+export function checkAbsolute(path: string): void {
+  if (!path.startsWith('/')) throw badPathError(path, 'it must start with a slash');
 }
 
 export const badPathError = (path: string, reason: string): ClusterError =>

@@ -43,8 +43,7 @@ import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } fr
 /** The default time that `connect` spends looking for a node. */
 export const openTimeoutMs = 5000;
 
-const emitWarning = (text: string): void => process.emitWarning(text, 'DoozerWarning');
-setWarningHandler(emitWarning);
+setWarningHandler((text) => process.emitWarning(text, 'DoozerWarning'));
 setPromiseGuard(handleAbandonedPromises);
 
 /** The resolved client options and TLS settings. */
@@ -256,7 +255,6 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
     closed: () => clearInterval(keepProcessAlive),
-    warn: emitWarning,
     lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
     ownAddresses: {
       listReachable: listReachableAddresses,

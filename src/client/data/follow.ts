@@ -1,6 +1,5 @@
 import { ClusterError, sameBytes, truncateForMessage } from '../../base/index.ts';
 import type { EventOptions, FileStat, ReadOptions } from '../types.ts';
-import { warn } from '../warnings.ts';
 import type { Event, WalkedFile } from './bodies.ts';
 import { type BeforeRetry, type ChangesClient, streamChanges } from './changes.ts';
 
@@ -51,7 +50,7 @@ export async function* followFiles(
       const [first] = changes;
       if (first?.kind === 'all') {
         latest = replaceAll(files, first.files);
-        if (files.size === 0) await warnIfDirectory(client, glob, options);
+        if (files.size === 0) await rejectDirectory(client, glob, options);
       } else {
         const differences = applyEvents(files, changes as readonly Event[]);
         if (differences.length === 0) continue;
@@ -69,7 +68,7 @@ export async function* followFiles(
   }
 }
 
-async function warnIfDirectory(
+async function rejectDirectory(
   client: FollowClient,
   glob: string,
   options: EventOptions,
@@ -79,8 +78,9 @@ async function warnIfDirectory(
   const found = await client.stat(glob, { ...options, local: true }).catch(() => null);
   if (found?.kind !== 'directory') return;
   const shown = truncateForMessage(glob);
-  warn(
-    `follow("${shown}") finds no files, because that is a directory; did you mean "${shown.replace(/\/$/, '')}/**"?`,
+  throw new ClusterError(
+    'ERR_IS_DIRECTORY',
+    `Cannot follow "${shown}": it is a directory; did you mean "${shown.replace(/\/$/, '')}/**"?`,
   );
 }
 

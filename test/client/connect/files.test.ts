@@ -1,7 +1,6 @@
 import { inspect } from 'node:util';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { connect } from '../../../src/client/connect/index.ts';
-import { setWarningHandler } from '../../../src/client/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
 
@@ -81,13 +80,9 @@ it('console.log shows the text of a file, and the bytes of a binary one', async 
   expect(inspect(binary)).toContain('body: Uint8Array(2) [ 0, 255 ],');
 });
 
-it('follow() warns about a directory, but not about a missing file', async () => {
+it('follow() rejects a directory, but not a missing file', async () => {
   await node.fill('/followed', { a: '' });
-  const warnings = [];
-  const previous = setWarningHandler((text) => warnings.push(text));
-  onTestFinished(() => void setWarningHandler(previous));
-  for (const path of ['/followed/b', '/followed'])
-    for await (const _ of node.client().follow(path)) break;
-  expect(warnings).toEqual([expect.stringContaining('did you mean "/followed/**"?')]);
+  for await (const _ of node.client().follow('/followed/b')) break;
+  await expect(node.client().follow('/followed').next()).rejects.toThrow('"/followed/**"?');
   await expect(node.client().follow('/followed/').next()).rejects.toThrow('"/followed/**"?');
 });
