@@ -10,6 +10,8 @@ export type NodeFacts = {
   readonly hasLeader: boolean;
   /** True while a new or restored cluster has too few voters to accept writes. */
   readonly isAwaitingSeeds: boolean;
+  /** True while the user's files in reserved directories keep the behaviour version from rising. */
+  readonly hasReservedFiles: boolean;
   /** How stale the node's state may be, or `null` if the node cannot tell. */
   readonly stalenessMs: number | null;
   /** How long the current log write has taken, or 0 if there is none. */
@@ -129,6 +131,15 @@ const conditions: readonly ObstacleRule[] = [
     cause:
       'this new or restored cluster accepts no writes until a majority of its seeds are voters',
     next: ({ startInitialMembers }) => startInitialMembers,
+  },
+  {
+    name: 'reserved-files',
+    blocks: 'cluster',
+    applies: ({ hasReservedFiles }) => hasReservedFiles,
+    cause:
+      'this cluster accepts no writes: its data from release 0.1.0 has files in /ctl/access or /ctl/keys, which doozer now reserves',
+    next: () =>
+      'save these files elsewhere, give all nodes DOOZERD_SECRET, finish the upgrade with that secret, and then delete the files: `doozer finish-upgrade`',
   },
   {
     name: 'catching-up',

@@ -93,6 +93,8 @@ const states: readonly State[] = [
   { name: 'disk-stalled', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: hangDisk('A') },
   { name: 'no-leader', blocks: 'cluster', enter: ({ cluster }) => { cluster.isolate('C'); return cluster.run(3000); } },
   { name: 'awaiting-seeds', blocks: 'cluster', voters: 'A', verdict: 'unhealthy', enter: ({ node }) => overrideStatus(node, { missingVoterCount: 1 }) },
+  { name: 'reserved-files', blocks: 'cluster', voters: 'A', verdict: 'unhealthy',
+    enter: ({ cluster, node }) => { cluster.fail.add('A'); vi.spyOn(node, 'view').mockReturnValue({ ...node.view(), behaviourVersion: 2, directories: new Map([['/ctl/keys', null]]) }); } },
   { name: 'catching-up', blocks: 'freshness', enter: ({ node }) => vi.spyOn(node, 'stateAgeMs').mockReturnValue(null) },
   { name: 'behind', blocks: 'cluster', enter: ({ node }) => vi.spyOn(node, 'stateAgeMs').mockReturnValue(limits.memberUnresponsiveMs) },
   { name: 'etcd-importing', blocks: 'etcd', enter: ({ cluster }) => commit(cluster, { kind: 'etcd', action: { kind: 'importBegin' } }) },

@@ -4,7 +4,7 @@ import {
   fullThresholdPercent,
   type Obstacle,
 } from '../../../../core/health/index.ts';
-import { isEtcdLoading, isEtcdMirror } from '../../../../core/tree/index.ts';
+import { findRaiseObstacle, isEtcdLoading, isEtcdMirror } from '../../../../core/tree/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 
@@ -43,6 +43,7 @@ export function listObstacles(
     isSuperseded: status.isSuperseded,
     hasLeader: status.raft.leader !== null,
     isAwaitingSeeds: status.missingVoterCount > 0,
+    hasReservedFiles: findRaiseObstacle(node.view()) !== null,
     stalenessMs: node.stateAgeMs(true),
     diskWaitMs: status.diskWaitMs,
     unresponsiveMs: limits.memberUnresponsiveMs * node.timeoutScale,
