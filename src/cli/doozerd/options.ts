@@ -1,6 +1,6 @@
 // Parses the settings of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
 import { isLoopback, parseByteSize, parseLongDuration } from '../../base/index.ts';
-import { getAddressHost } from '../../io/addresses/index.ts';
+import { getAddressHost } from '../../io/system/index.ts';
 import {
   type NumberSpec,
   nodeOptions,

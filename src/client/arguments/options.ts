@@ -63,7 +63,7 @@ export function captureOptions<Options extends object, Name extends string>(
   return captured as Options;
 }
 
-/** @throws TypeError if `given` has an unknown property. */
+/** Rejects an unknown property of `given`. @throws TypeError */
 export function checkOptionNames(given: object, rules: OptionRules): void {
   const { names } = rules;
   for (const name of Object.keys(given)) {
