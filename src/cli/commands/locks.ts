@@ -1,20 +1,14 @@
 import {
   ClusterError,
   decodeUtf8,
-  limits,
   sanitiseProgramName,
   truncateForMessage,
 } from '../../base/index.ts';
-import type { Client, WalkedFile } from '../../client/index.ts';
+import type { WalkedFile } from '../../client/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
-import {
-  type ConfigSurvey,
-  describeHolders,
-  formatClient,
-  toHolderQuery,
-  writtenByField,
-} from '../../protocol/native/index.ts';
+import { formatClient, writtenByField } from '../../protocol/native/index.ts';
 import { findLocks } from '../operators/find-locks.ts';
+import { findPrograms } from '../operators/lock-programs.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
 import { bytesField } from '../output/output.ts';
@@ -34,6 +28,8 @@ the whole tree. Plain locks named DIR/read and DIR/write cannot be told from a r
   PROCESS  the contents of the lock file; "doozer lock" writes the host name and process id
   PROGRAM  on a terminal: the name, host and process id of the program that renews the lease, if its node knows them
 
+If PROGRAM is incomplete, for example because a node does not respond in time, a warning on standard error says why.
+
 To take a lock from a holder, delete its file: doozer del PATH -1
 
 Exit status 1 if no lock is held.
@@ -46,8 +42,8 @@ if its program is.`,
     const client = await connect();
     const entries = await findLocks(client, directory);
     // Scripts parse the columns of a piped table.
-    const programByPath =
-      isJson || terminal.isOutputTty ? await findPrograms(client, entries) : null;
+    const programs = isJson || terminal.isOutputTty ? await findPrograms(client, entries) : null;
+    const programByPath = programs?.programByPath;
     const rows = [['PATH', 'STATE', 'FOR', 'PROCESS', 'BY', ...(programByPath ? ['PROGRAM'] : [])]];
     for (const { file, isHeld } of entries) {
       const program = programByPath?.get(file.path);
@@ -68,33 +64,10 @@ if its program is.`,
       return status.not;
     }
     if (!isJson) await print(formatTable(rows), null);
+    if (programs?.shortfall) printNotice(`doozer: warning: ${programs.shortfall}`);
     return status.done;
   },
 };
-
-/** They run at once, so that an unresponsive node delays the command only once. */
-const surveysMax = 8;
-/** Applies only if the command's own node stalls, because that waits much less for the others. */
-const surveyTimeoutMs = 4000;
-
-/** Returns the programs that the nodes name in time, holders first. The list is useful without them. */
-async function findPrograms(
-  { admin }: Client,
-  entries: Awaited<ReturnType<typeof findLocks>>,
-): Promise<Map<string, string>> {
-  const paths = [...entries]
-    .sort((a, b) => Number(b.isHeld) - Number(a.isHeld))
-    .map(({ file }) => file.path);
-  const surveys: Promise<ConfigSurvey>[] = [];
-  while (paths.length > 0 && surveys.length < surveysMax) {
-    const query = toHolderQuery(paths.splice(0, limits.transactionOperationsMax));
-    surveys.push(admin.surveyConfig(query, { timeoutMs: surveyTimeoutMs }));
-  }
-  const results = await Promise.allSettled(surveys);
-  return new Map(
-    results.flatMap((one) => (one.status === 'fulfilled' ? [...describeHolders(one.value)] : [])),
-  );
-}
 
 /** Returns the path or glob that a name selects. @throws ERR_BAD_GLOB */
 function parseSelection(name: string): string {
