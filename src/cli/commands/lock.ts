@@ -40,6 +40,7 @@ export const lock = defineCommand({
   summary: 'run a program while holding a lock',
   help: `Acquires the lock <name>, runs the program, and releases the lock when the program exits. <name> is either the path of a
 directory used only for this lock, or a bare name, which means /lock/<name>. Waiters acquire the lock in order of arrival.
+A leased file at that path, with which a client of the HTTP API takes the lock, counts as a holder.
 
 With --try, doozer exits with status 122 if the lock is taken, and says so only on a terminal or with --json. This crontab
 line runs a job on only one of several machines:

@@ -3,6 +3,7 @@ import { checkInteger } from '../arguments/arguments.ts';
 import type { Event } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
 import type { CallOptions } from '../types.ts';
+import { joinQueue, tryJoinQueue } from './file-lock.ts';
 import {
   blockUntilDeleted,
   isDeletion,
@@ -40,7 +41,7 @@ export async function acquireLock(
   directory: string,
   options: LockOptions,
 ): Promise<QueueEntry> {
-  const entry = await QueueEntry.join(client, directory, options, options.signal);
+  const entry = await joinQueue(client, directory, options);
   await releaseOnError(entry, entry.waitUntilFirst(options.signal));
   return entry;
 }
@@ -55,7 +56,8 @@ export async function tryLock(
   // Read first, because joining the queue would make the next client wait for this entry.
   const { files } = await readQueueHead(client, directory, signal ? { signal } : {});
   if (files.length > 0) return null;
-  const entry = await QueueEntry.join(client, directory, options, signal);
+  const entry = await tryJoinQueue(client, directory, options);
+  if (!(entry instanceof QueueEntry)) return null;
   if (await releaseOnError(entry, entry.isFirst(signal))) return entry;
   await entry[Symbol.asyncDispose]();
   return null;
@@ -102,7 +104,7 @@ export async function acquireReadWriteLock(
   options: LockOptions,
 ): Promise<Lock> {
   const own = childPath(directory, mode);
-  const entry = await QueueEntry.join(client, own, options, options.signal);
+  const entry = await joinQueue(client, own, options);
   const name = entry.path.slice(own.length + 1);
 
   async function findBlocker(bounds: CallOptions): Promise<QueueBlocker | null | 'missing'> {
@@ -151,7 +153,7 @@ export async function acquirePermit(
   permits: number,
   options: LockOptions,
 ): Promise<Lock> {
-  const entry = await QueueEntry.join(client, directory, options, options.signal);
+  const entry = await joinQueue(client, directory, options);
   const glob = childPath(directory, '*');
   const headLength = permits + countingWaitersMax;
   let recheckMs = recheckMsMin / 2;

@@ -45,12 +45,39 @@ export async function put(exchange: Exchange, path: string): Promise<void> {
   const conditions = new Preconditions(request.headers);
   const body = await readBody(request, response, valueBytesMaxAt(path));
   if (lengthMs !== null) checkInstance(path, body);
-  const { revision, isNew } =
-    lengthMs === null
-      ? await store(session, path, body, conditions, noLease)
-      : await storeWithLease(session, path, body, conditions, lengthMs);
+  let result: PutResult;
+  try {
+    result = await (lengthMs === null
+      ? store(session, path, body, conditions, noLease)
+      : storeWithLease(session, path, body, conditions, lengthMs));
+  } catch (error) {
+    const isDirectory = error instanceof Problem && error.code === 'ERR_IS_DIRECTORY';
+    throw (isDirectory && (await explainHeldLock(session, path, conditions))) || error;
+  }
+  const { revision, isNew } = result;
   const text = `{"path":"${path}","revision":${revision}}\n`;
   send(response, isNew ? 201 : 200, mediaTypes.json, text, { etag: `"${revision}"` });
+}
+
+/**
+ * The library and `doozer lock` hold a lock as a queue, in a directory where an HTTP client puts a
+ * file. Returns the failed precondition for such a client, or `null` for any other directory or request.
+ */
+async function explainHeldLock(
+  session: HttpSession,
+  path: string,
+  conditions: Preconditions,
+): Promise<Problem | null> {
+  const needsFile = conditions.evaluate(0) !== 'holds';
+  if (!needsFile && conditions.guessedCurrentRevision !== 0) return null;
+  const { files } = await session.request({
+    ...{ kind: 'walk', tag: session.nextTag(), glob: `${path === '/' ? '' : path}/**` },
+    ...{ rev: null, least: null, offset: 0, limit: 1, after: null },
+  });
+  // Without files, the lock has just been released.
+  if (!files.every((file) => /\/[0-9]{16}$/.test(file.path))) return null;
+  const detail = `Precondition failed: "${path}" is a lock that another client holds`;
+  return new Problem('ERR_REV_MISMATCH', detail, { revision: 0 });
 }
 
 /** Handles DELETE. It is idempotent: deleting a missing file succeeds. */
