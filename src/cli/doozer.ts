@@ -46,7 +46,7 @@ import {
 } from './terminal.ts';
 import { releaseVersion } from './version.ts';
 
-/** How long a command tries to connect, which allows for a cluster that is just starting. */
+/** How long a command tries to connect. Those that wait anyway then try again (`untilAvailable`). */
 const openTimeoutMs = 4000;
 /** An operator may be far from the cluster. The rest of the time remains for the first request. */
 const attemptShare = 0.75;

@@ -76,6 +76,7 @@ ${holdHelp}`,
           ...options,
           body: describeThisProcess(),
         }),
+      isTry: context.flags.try,
       release: (held) => held.release(),
       minHoldMs,
     });

@@ -4,7 +4,7 @@ import { revisionFlag, timeoutFlag } from '../arguments/shared-flags.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError } from '../output/cli-error.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
-import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
+import { reconnectHelp, untilAvailable, withReachabilityReports } from '../reachable.ts';
 import { defineCommand } from '../subcommand.ts';
 
 export const wait = defineCommand({
@@ -25,11 +25,15 @@ ${globAndRecordHelp}`,
     checkGlobArgument(glob);
     // The timeout includes connecting, because the user expects it to bound the whole command.
     const deadline = timeoutMs > 0 ? signalAfter(timeoutMs) : null;
-    const signal = deadline ?? terminal.interrupted;
+    const signal = AbortSignal.any([terminal.interrupted, ...(deadline ? [deadline] : [])]);
     let isWatched = false;
     try {
-      const client = await connect(signal);
-      const from = revision ?? (await client.revision({ signal }));
+      const from = await untilAvailable(
+        context,
+        signal,
+        async (client) => revision ?? client.revision({ signal }),
+      );
+      const client = await connect();
       isWatched = true;
       await rejectDirectory(client, glob, signal);
       await warnIfEtcdKey(context, glob);

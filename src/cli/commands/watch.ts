@@ -15,7 +15,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { type Change, formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
 import { type ChildProgram, statusOfSignal } from '../process/child.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
-import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
+import { reconnectHelp, untilAvailable, withReachabilityReports } from '../reachable.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
 import { burstDelaysMax, lastOfEachBurst } from '../watch-bursts.ts';
 
@@ -96,11 +96,15 @@ ${globAndRecordHelp}`,
     const { debounceMs, isPerTransaction } = parseProgramFlags(flags, hasProgram);
     const glob = flags.prefix ? `${parsePrefixArgument(given)}**` : given;
     checkGlobArgument(glob);
-    const client = await connect();
     const signal = terminal.interrupted;
     // The change at the current revision has already happened. Only the plain form repeats it.
     const isPlain = !flags.prefix && !flags.initial && !hasProgram;
-    const from = revision ?? (await client.revision()) + (isPlain ? 0 : 1);
+    const from = await untilAvailable(
+      context,
+      signal,
+      async (client) => revision ?? (await client.revision({ signal })) + (isPlain ? 0 : 1),
+    );
+    const client = await connect();
     if (!hasProgram) await rejectDirectory(client, glob, signal);
     await warnIfEtcdKey(context, glob);
     let last: number | null = null;

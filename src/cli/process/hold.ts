@@ -1,9 +1,10 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errorMessage, limits } from '../../base/index.ts';
+import { type ClusterError, errorMessage, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { durationText, signalAfter } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { untilAvailable } from '../reachable.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { type ChildProgram, statusOfSignal } from './child.ts';
 import { type GuardProcess, startGuardProcess } from './guard.ts';
@@ -22,6 +23,8 @@ type HoldPlan<H extends Hold> = {
     client: Client,
     options: { readonly lengthMs: number; readonly signal: AbortSignal },
   ) => Promise<H | null>;
+  /** True if `acquire` does not wait for a holder. */
+  readonly isTry?: boolean;
   readonly release: (held: H) => Promise<void>;
   /** How long to hold it at least, counted from the program's start. */
   readonly minHoldMs?: number;
@@ -36,7 +39,13 @@ const defaultLengthMs = 15_000;
 const releaseTimeoutMs = 2000;
 
 /** The help text that `lock` and `elect` share. */
-export const holdHelp = `SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
+export const holdHelp = `If the cluster is unavailable before the program starts, as at boot, doozer says so on standard error and keeps
+trying until --timeout. A wrong secret or certificate is an error at once.
+
+The program inherits doozer's open files, environment and working directory. An argument or variable that is not UTF-8
+cannot be passed on, and is refused with status 126.
+
+SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
 when all of them have exited, and kills them after --grace. After SIGHUP or SIGQUIT that time starts when the program
 itself exits. If the program exits without a signal, doozer releases at once and leaves its descendants running.
 The program can prompt on the terminal. Ctrl-C counts as SIGINT, and Ctrl-Z has no effect.
@@ -168,15 +177,23 @@ async function holdUntil(endMs: number, signal: AbortSignal): Promise<void> {
 
 /** Acquires the lock or leadership, giving up after `--timeout`. */
 async function acquire<H extends Hold>(
-  { connect, timeoutMs }: CommandContext,
-  { lockDescription: description, acquire: take }: HoldPlan<H>,
+  context: CommandContext,
+  { lockDescription: description, acquire: take, isTry }: HoldPlan<H>,
   lengthMs: number,
   stopped: AbortSignal,
 ): Promise<H | null> {
+  const { timeoutMs } = context;
+  // The file of an attempt with an unknown outcome would look like another holder.
+  const mayRepeat = ({ effect }: ClusterError): boolean => !isTry || effect === 'none';
   const deadline = timeoutMs === 0 ? null : signalAfter(timeoutMs);
   const signal = deadline === null ? stopped : AbortSignal.any([stopped, deadline]);
   try {
-    return await take(await connect(signal), { lengthMs, signal });
+    return await untilAvailable(
+      context,
+      signal,
+      (client) => take(client, { lengthMs, signal }),
+      mayRepeat,
+    );
   } catch (error) {
     if (deadline?.aborted !== true) throw error;
     throw new CliError(
