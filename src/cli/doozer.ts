@@ -27,6 +27,7 @@ import { errorJson, errorText, exitStatusFor, formatErrorLine } from './output/e
 import { withEscapedOutput } from './output/escaping.ts';
 import { jsonLine } from './output/output.ts';
 import { ignoreDebugSignal } from './process/debug-signal.ts';
+import { recordInherited } from './process/inherited.ts';
 import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
 import {
@@ -53,8 +54,10 @@ const attemptShare = 0.75;
 
 /** Runs `doozer` with the given arguments and sets `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
+  // Only a command line with `--` starts a program.
+  if (argv.includes('--')) recordInherited();
   ignoreDebugSignal();
-  // This must come first, because setting the title also renames the process.
+  // This must precede `nameProcess`, because setting the title also renames the process.
   hideSecrets();
   nameProcess('doozer');
   const signals = processSignals();

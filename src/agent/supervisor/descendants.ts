@@ -3,7 +3,6 @@ import {
   allProcesses,
   filterByEnvironment,
   findProgramProcesses,
-  hasProcFileSystem,
   type ProcessInfo,
   readProcess,
   sendSignal,
@@ -18,12 +17,19 @@ export class Descendants {
   readonly #leaderPid: number;
   readonly #processMarker: string;
   readonly #hasOwnProcessSession: boolean;
+  readonly #markFd: number | null;
   #knownProcesses: readonly ProcessInfo[] = [];
 
-  constructor(leaderPid: number, processMarker: string, hasSession: boolean) {
+  constructor(
+    leaderPid: number,
+    processMarker: string,
+    hasSession: boolean,
+    markFd: number | null = null,
+  ) {
     this.#leaderPid = leaderPid;
     this.#processMarker = processMarker;
     this.#hasOwnProcessSession = hasSession;
+    this.#markFd = markFd;
     if (hasSession) return;
     try {
       this.#knownProcesses = [readProcess(leaderPid) ?? []].flat();
@@ -83,11 +89,12 @@ export class Descendants {
   /** Returns `null` if the system cannot list processes. Only the program or its group is reachable then. */
   #scan(): readonly ProcessInfo[] | null {
     try {
-      const candidates = this.#hasOwnProcessSession || !hasProcFileSystem ? [] : allProcesses();
-      const known = [
-        ...this.#knownProcesses,
-        ...candidates.filter((one) => hasMarkFile(one, this.#processMarker)),
-      ];
+      const fd = this.#markFd;
+      const marked =
+        fd === null
+          ? []
+          : allProcesses().filter((one) => hasMarkFile(one, fd, this.#processMarker));
+      const known = [...this.#knownProcesses, ...marked];
       this.#knownProcesses = findProgramProcesses(
         this.#processMarker,
         { pid: this.#leaderPid },

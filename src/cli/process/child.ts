@@ -1,9 +1,10 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CliError, status } from '../output/cli-error.ts';
+import { getInheritedFds } from './inherited.ts';
 
 /** A child program and its descendants. */
 export type ChildProgram = {
@@ -13,6 +14,8 @@ export type ChildProgram = {
     /** The id in its environment. */
     readonly holdId: string;
     readonly hasOwnSession: boolean;
+    /** The descriptor of its mark file, if it has one. */
+    readonly markFd: number | null;
   } | null;
   /**
    * Resolves with the exit status, which as in a shell is 128 plus the signal number if it was
@@ -40,7 +43,8 @@ export const statusOfSignal = (name: NodeJS.Signals): number => 128 + constants.
 /**
  * Starts a program in its own session, by which its descendants are found. It then has no
  * controlling terminal. If `needsTerminal` is set and this process has one, the program stays in
- * this process's group instead, and the caller must call `close`.
+ * this process's group instead, and the caller must call `stopTerminalHelpers`. With `inherit`, the
+ * program also gets the other descriptors that this process inherited.
  *
  * @throws CliError with status 127 if the program does not exist, or 126 if it cannot be run.
  */
@@ -60,22 +64,29 @@ export async function startChild(
   const marks = (own: string) => [env['DOOZER_HOLD_ID'], holdMark(own)].filter(Boolean).join(' ');
   const hasOwnSession = !(needsTerminal && canOpenTerminal());
   const markFile = hasOwnSession ? null : openMarkFile(holdMark(holdId));
-  const stdio: (typeof streams | number)[] = [streams, streams, streams];
-  if (markFile !== null) stdio.push(...Array(markFileFd - stdio.length).fill('ignore'), markFile);
+  const inheritedFds = getInheritedFds();
+  const markFd = markFile === null ? null : markFileFd(markFile, inheritedFds);
+  const sourceByFd = new Map(streams === 'inherit' ? inheritedFds.map((fd) => [fd, fd]) : []);
+  if (markFile !== null && markFd !== null) sourceByFd.set(markFd, markFile);
+  const stdio = Array.from({ length: Math.max(2, ...sourceByFd.keys()) + 1 }, (_, fd) =>
+    fd <= 2 ? streams : (sourceByFd.get(fd) ?? 'ignore'),
+  );
   return new Promise((started, failed) => {
     const options = {
       env: { ...env, DOOZER_HOLD_ID: marks(holdId) },
       stdio,
       detached: hasOwnSession,
     };
-    const child = spawn(program, args, options);
-    if (markFile !== null) closeSync(markFile);
-    child.once('error', (error: NodeJS.ErrnoException) => {
-      const isMissing = error.code === 'ENOENT';
-      const reason = isMissing ? 'no such program' : (error.code ?? error.message);
-      const line = `doozer: cannot start "${program}": ${reason}`;
-      failed(new CliError(line, isMissing ? status.notFound : status.cannotRun));
-    });
+    let child: ChildProcess;
+    try {
+      child = spawn(program, args, options);
+    } catch (error) {
+      // Node emits only the most common errors, and throws the others.
+      return failed(toStartError(program, error as NodeJS.ErrnoException));
+    } finally {
+      if (markFile !== null) closeSync(markFile);
+    }
+    child.once('error', (error) => failed(toStartError(program, error)));
     const ended = new Promise<number>((resolveEnded) => {
       child.once('exit', (code, signal) => {
         resolveEnded(signal === null ? (code ?? status.failed) : statusOfSignal(signal));
@@ -83,13 +94,13 @@ export async function startChild(
     });
     child.once('spawn', () => {
       const { pid = 0 } = child;
-      const descendants = new Descendants(pid, holdMark(holdId), hasOwnSession);
+      const descendants = new Descendants(pid, holdMark(holdId), hasOwnSession, markFd);
       // With a mark of its own, the witness gets no signals from an outer `doozer lock`.
       const group = hasOwnSession
         ? null
         : observeSharedGroup(marks('witness'), () => descendants.signal('SIGCONT'));
       started({
-        identity: { pid, holdId, hasOwnSession },
+        identity: { pid, holdId, hasOwnSession, markFd },
         // A signal to the group may end the program before this process has handled its own copy.
         exitStatus: group === null ? ended : ended.then((exit) => sleep(signalLagMs, exit)),
         sendSignal: (name) => descendants.signal(name),
@@ -102,6 +113,13 @@ export async function startChild(
       });
     });
   });
+}
+
+function toStartError(program: string, error: NodeJS.ErrnoException): CliError {
+  const isMissing = error.code === 'ENOENT' || program === '';
+  const reason = isMissing ? 'no such program' : (error.code ?? error.message);
+  const line = `doozer: cannot start "${program}": ${reason}`;
+  return new CliError(line, isMissing ? status.notFound : status.cannotRun);
 }
 
 // Supports a program that runs in doozer's own process group, which it must do to use the terminal.

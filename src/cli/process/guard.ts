@@ -35,13 +35,13 @@ kill -STOP "$target" 2>/dev/null && { wait; kill -KILL "$target"; }`;
 
 /** Starts the guard: a shell in its own session, which needs far less memory than a second Node. */
 export function startGuardProcess(
-  { hasOwnSession, holdId, pid }: NonNullable<ChildProgram['identity']>,
+  { hasOwnSession, holdId, markFd, pid }: NonNullable<ChildProgram['identity']>,
   graceMs: number,
 ): GuardProcess {
   const tenths = String(Math.floor((graceMs * graceFraction) / 100));
   const main = fileURLToPath(new URL('./guard-main.js', import.meta.url));
   const target = String(hasOwnSession ? -pid : pid);
-  const args = [target, tenths, process.execPath, main, target, holdId];
+  const args = [target, tenths, process.execPath, main, target, holdId, String(markFd ?? '')];
   const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', ...args], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],

@@ -9,6 +9,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { type ChildProgram, statusOfSignal } from './child.ts';
 import { type GuardProcess, startGuardProcess } from './guard.ts';
 import { type Hold, waitForProgramEnd } from './hold-end.ts';
+import { checkPassable } from './inherited.ts';
 import type { TerminatingSignal } from './signals.ts';
 
 /** Describes how to acquire and release a lock or leadership. */
@@ -106,6 +107,7 @@ export async function runWithHold<H extends Hold>(
   const { bootUri, terminal, uri } = context;
   const times = parseHoldTimes(context);
   const command = parseProgram(plan.subcommand, words);
+  checkPassable(command);
   const waiting = new AbortController();
   const [any, stop] = [new AbortController(), new AbortController()];
   let signalled: TerminatingSignal | null = null;
