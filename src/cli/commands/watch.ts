@@ -1,19 +1,21 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision } from '../../client/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
-import { type DurationRule, getDurationFlag } from '../arguments/durations.ts';
+import { type DurationRule, durationText, getDurationFlag } from '../arguments/durations.ts';
 import type { Flag } from '../arguments/flags.ts';
 import {
   checkGlobArgument,
   parsePrefixArgument,
   rejectDirectory,
 } from '../arguments/path-argument.ts';
-import { prefixFlag, revisionFlag } from '../arguments/shared-flags.ts';
+import { graceFlag, prefixFlag, revisionFlag } from '../arguments/shared-flags.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { toText } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type Change, formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
 import { type ChildProgram, statusOfSignal } from '../process/child.ts';
+import { checkPassable } from '../process/inherited.ts';
+import { type RunLimit, waitForRun } from '../process/run-limit.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
 import { reconnectHelp, untilAvailable, withReachabilityReports } from '../reachable.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
@@ -24,6 +26,12 @@ const debounceRule: DurationRule = {
   maxMs: 3_600_000,
   toError: (problem) => new CliError(`doozer: ${problem}`, status.usage),
 };
+
+/** A timer cannot wait for much longer. */
+const runTimeRule: DurationRule = { ...debounceRule, maxMs: 7 * 86_400_000 };
+const defaultGraceMs = 5000;
+const graceMsMax = 3_600_000;
+const slowRunMs = 60_000;
 
 const flagTable = [
   revisionFlag,
@@ -42,6 +50,16 @@ const flagTable = [
     name: 'debounce',
     valuePlaceholder: 'duration',
     description: 'run the program once per burst of changes, when none has followed for this time',
+  },
+  {
+    name: 'run-timeout',
+    valuePlaceholder: 'duration',
+    description: 'terminate a run of the program that takes longer than this (default no limit)',
+  },
+  {
+    ...graceFlag,
+    description:
+      'how long the program has to exit after --run-timeout before it is killed (default 5s)',
   },
 ] as const satisfies Flag[];
 
@@ -69,6 +87,9 @@ a run has failed. A signal is passed to the running program and ends the watch, 
 The path of a directory then stands for all files below it. --initial adds one run at the start, which gets the path and
 the value if <glob> is one existing file.
 
+A run that hangs delays all later ones, so doozer reports it after a minute. With --run-timeout, the program and its
+descendants get SIGTERM after that time instead, and SIGKILL after --grace. The watch continues with the next change.
+
 With --per-transaction, the program runs only for the last change of each transaction or import. With --debounce, it
 runs only for the last change of a burst, which never ends within a transaction. While changes continue, it runs after every ${burstDelaysMax}
 times the duration. Changes during a run, including that of --initial, cause a later run.
@@ -93,7 +114,8 @@ ${globAndRecordHelp}`,
       throw new CliError(line, status.usage);
     }
     const hasProgram = program.length > 0;
-    const { debounceMs, isPerTransaction } = parseProgramFlags(flags, hasProgram);
+    const { debounceMs, isPerTransaction, limit } = parseProgramFlags(flags, hasProgram);
+    if (hasProgram) checkPassable(program);
     const glob = flags.prefix ? `${parsePrefixArgument(given)}**` : given;
     checkGlobArgument(glob);
     const signal = terminal.interrupted;
@@ -123,14 +145,14 @@ ${globAndRecordHelp}`,
           let initial: InitialRun = { kind: 'initial', revision: from - 1 };
           for await (const file of parsePath(glob) ? listExisting(client, glob, from - 1) : [])
             initial = { ...file, ...initial };
-          const exit = await runForChange(context, program, initial);
+          const exit = await runForChange(context, program, limit, initial);
           if (exit !== null) return exit;
         }
         const changes = watchFiles(client, glob, { from, signal }, isPerTransaction);
         for await (const event of debounceMs === null
           ? changes
           : lastOfEachBurst(changes, debounceMs)) {
-          const exit = await runForChange(context, program, event);
+          const exit = await runForChange(context, program, limit, event);
           if (exit !== null) return exit;
           last = event.revision;
         }
@@ -153,15 +175,26 @@ function parseProgramFlags(
 ): {
   readonly debounceMs: number | null;
   readonly isPerTransaction: boolean;
+  readonly limit: RunLimit;
 } {
   const isDebounced = flags.debounce !== null;
   const isPerTransaction = isDebounced || flags['per-transaction'];
-  if (!hasProgram && isPerTransaction) {
-    const name = isDebounced ? 'debounce' : 'per-transaction';
+  const name = (['debounce', 'per-transaction', 'run-timeout'] as const).find((one) => flags[one]);
+  if (!hasProgram && name !== undefined) {
     const line = `doozer: --${name} needs a program: doozer watch GLOB -- PROGRAM`;
     throw new CliError(line, status.usage);
   }
+  const timeoutMs = getDurationFlag(flags, 'run-timeout', runTimeRule);
+  if (flags.grace !== null && timeoutMs === null)
+    throw new CliError('doozer: --grace needs --run-timeout', status.usage);
+  const graceMs = flags.grace ?? defaultGraceMs;
+  if (graceMs < 0 || graceMs > graceMsMax)
+    throw new CliError(
+      `doozer: --grace must be from 0 to ${durationText(graceMsMax)}`,
+      status.usage,
+    );
   return {
+    limit: { timeoutMs, graceMs, noticeAfterMs: slowRunMs },
     debounceMs: getDurationFlag(flags, 'debounce', debounceRule),
     isPerTransaction,
   };
@@ -212,6 +245,7 @@ type InitialRun = Partial<Pick<Change, 'body' | 'path'>> & {
 async function runForChange(
   { bootUri, printNotice, terminal, uri }: CommandContext,
   program: readonly string[],
+  limit: RunLimit,
   cause: Change | InitialRun,
 ): Promise<number | null> {
   const { body, kind, path, revision } = cause;
@@ -227,25 +261,24 @@ async function runForChange(
   };
   const received: TerminatingSignal[] = [];
   let child: ChildProgram | null = null;
-  const forward = (): void => {
-    const [first, second] = received;
-    if (first !== undefined) child?.sendSignal(second === undefined ? first : 'SIGKILL');
-  };
   const release = terminal.interceptSignals((signal) => {
-    received.push(signal);
-    forward();
+    if (received.push(signal) === 1) child?.forwardSignal(signal);
+    else child?.sendSignal('SIGKILL');
   });
+  const subject = `for ${path ?? 'the initial run'} at revision ${revision}`;
   try {
-    child = await terminal.startProgram(program, env);
-    forward();
-    const exit = await child.exitStatus;
+    child = await terminal.startProgram(program, env, true);
+    if (received[0] !== undefined)
+      child.sendSignal(received.length === 1 ? received[0] : 'SIGKILL');
+    const exit = await waitForRun(child, limit, (line) =>
+      printNotice(`doozer: warning: ${program[0]} ${subject} ${line}`),
+    );
     if (received[0] !== undefined) return statusOfSignal(received[0]);
-    if (exit !== 0)
-      printNotice(
-        `doozer: warning: ${program[0]} exited with status ${exit} for ${path ?? 'the initial run'} at revision ${revision}`,
-      );
+    if (exit !== 0 && exit !== null)
+      printNotice(`doozer: warning: ${program[0]} exited with status ${exit} ${subject}`);
     return null;
   } finally {
+    child?.stopTerminalHelpers();
     release();
   }
 }

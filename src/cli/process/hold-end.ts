@@ -97,6 +97,15 @@ async function endBeforeLease(running: HeldProgram, held: Hold): Promise<void> {
   await untilGone(child, held.lost);
 }
 
+/** Sends SIGTERM, and SIGKILL after `graceMs`. Resolves with `false` if some processes survive. */
+export async function terminate(child: ChildProgram, graceMs: number): Promise<boolean> {
+  const { signal: never } = new AbortController();
+  child.sendSignal('SIGTERM');
+  child.sendSignal('SIGCONT');
+  if (await withTimeout(graceMs, never, (signal) => untilGone(child, signal))) return true;
+  return withTimeout(killTimeoutMs, never, (signal) => killAll(child, signal));
+}
+
 /** Kills all processes of the program. Resolves with `false`, and reports them, if some survive. */
 async function kill({ child, printNotice }: HeldProgram, cancelled: AbortSignal): Promise<boolean> {
   if (await withTimeout(killTimeoutMs, cancelled, (signal) => killAll(child, signal))) return true;
