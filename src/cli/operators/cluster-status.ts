@@ -1,4 +1,4 @@
-import { type Advice, getAdvice, isMismatch, limits } from '../../base/index.ts';
+import { type Advice, getAdvice, limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
@@ -12,6 +12,7 @@ import {
   formatObstacle,
   formatRestartAdvice,
   isCaughtUp,
+  isRejection,
   isResponsive,
   isUnresponsive,
   isWarning,
@@ -164,7 +165,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   const isLeaderHidden =
     !hasLeader &&
     members.some(
-      ({ node, reason }) => isMismatch(reason) && healths.some(({ leader }) => leader === node),
+      ({ node, reason }) => isRejection(reason) && healths.some(({ leader }) => leader === node),
     );
   const evaluation = isLeaderHidden
     ? { writes: false, failureTolerance: 0, alarms: [] }

@@ -6,6 +6,7 @@ import {
   isMismatch,
   limits,
   majority,
+  tooOldAdvice,
 } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { computeFailureTolerance, type UnlinkedPair } from './failure-tolerance.ts';
@@ -169,15 +170,23 @@ const formatMissingMembers = (members: readonly MemberHealth[]): string =>
 export const formatRestartAdvice = (advice: Advice, addresses: string): string =>
   `${formatRestart(advice, addresses)}; if that does not help, check its log${isLocal(addresses) ? '' : `: ${advice.showLog}`}`;
 
+const isTooOld = (reason?: string | null): boolean => reason?.includes(tooOldAdvice) === true;
+
+/** Returns true if `reason` shows that a node runs, but has other security settings or too old a release. */
+export const isRejection = (reason?: string | null): boolean =>
+  isMismatch(reason) || isTooOld(reason);
+
 /** Returns true if each of these members has rejected a connection, so none of them is lost. */
 const areAllRunning = (missing: readonly MemberHealth[]): boolean =>
-  missing.length > 0 && missing.every(({ trouble }) => isMismatch(trouble));
+  missing.length > 0 && missing.every(({ trouble }) => isRejection(trouble));
 
 /** Returns the advice for a node that has rejected a connection for `reason`, or `null` if it may be down. */
-export const adviseOnRejection = (address: string, reason?: string | null): string | null =>
-  reason?.includes('is loading its data')
+export function adviseOnRejection(address: string, reason?: string | null): string | null {
+  if (isTooOld(reason)) return `at ${address}: this node is too old, so ${tooOldAdvice}`;
+  return reason?.includes('is loading its data')
     ? `at ${address}: wait, because a restart would begin the loading again`
     : adviseOnMismatch(address, reason);
+}
 
 function formatRecoveryAdvice(advice: Advice, missing: readonly MemberHealth[]): string[] {
   const rejections = missing.flatMap((one) => adviseOnRejection(one.address, one.trouble) ?? []);
@@ -277,7 +286,7 @@ function checkUnresponsiveVoters(
   const silent = voters.filter((voter) => isUnresponsive(voter, view));
   if (silent.length === 0) return [];
   const advice = getAdvice(view.program);
-  const lostIds = silent.filter(({ trouble }) => !isMismatch(trouble)).map(({ id }) => id);
+  const lostIds = silent.filter(({ trouble }) => !isRejection(trouble)).map(({ id }) => id);
   const spares = listReadySpares(view).map(({ address }) => address);
   const ifLost = areAllRunning(silent)
     ? []

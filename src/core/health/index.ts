@@ -16,6 +16,7 @@ export {
   clusterAlarmNames,
   evaluateCluster,
   formatRestartAdvice,
+  isRejection,
   listVotersInAlarm,
 } from './cluster-evaluation.ts';
 export type { DirectoryQuotaUse, QuotaLevel } from './directory-quota.ts';

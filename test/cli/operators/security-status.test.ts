@@ -1,6 +1,7 @@
 // @slow
 // What `doozer status` says about open access, differing secrets and TLS settings, and missing replicas.
 import { afterEach, describe, expect, test } from 'vitest';
+import { tooOldAdvice } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
 import { formatOpenAccess } from '../../../src/cli/operators/open-access.ts';
@@ -162,6 +163,19 @@ describe('a node with other settings', () => {
     });
     const { problems } = summariseCluster(createSurvey(health(0), health(1), reason));
     expect(problems).toMatchObject([{ next: expect.stringMatching(/only be slow.*same secret/) }]);
+  });
+
+  test('is not called lost if its release is too old', () => {
+    const reason = `The node is too old (native protocol 16); ${tooOldAdvice}`;
+    const status = summariseCluster(createSurvey(reason, reason, health(2)));
+    expect(status.isLeaderHidden).toBe(true);
+    const advice = expect.stringMatching(/^at \S+: this node is too old, so upgrade it/);
+    expect(status.problems.map(({ next }) => next)).toEqual([advice, advice]);
+    const leaderless = summariseCluster(
+      createSurvey(reason, reason, { ...health(2), leader: null }),
+    );
+    expect(leaderless.problems[0]?.next).toContain(tooOldAdvice);
+    expect(leaderless.problems[0]?.next).not.toMatch(/restart|permanently lost/);
   });
 
   test('does not pass for a lost leader', () => {
