@@ -214,6 +214,13 @@ describe('doozerd restore', () => {
     );
   });
 
+  it.each([{}, { DOOZERD_SECRET: 'w' }])('makes a copy need a secret only with %j', async (env) => {
+    const copy = join(directory, `secured${Object.keys(env).length}`);
+    const words = ['restore', copy, '--from', join(directory, 'one'), '--cluster', 'prod'];
+    expect(await doozerd(words, new FakeTerminal('', env), async () => {})).toBe(0);
+    expect(readdirSync(copy).includes('needs-secret')).toBe('DOOZERD_SECRET' in env);
+  });
+
   it('rejects --force without --replace', async () => {
     expect(await restore(':copy --from :one --cluster prod --force')).toMatchObject({
       status: 2,

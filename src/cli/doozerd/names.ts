@@ -136,7 +136,8 @@ export const doozerdFlagTable: readonly Flag[] = [
   {
     name: 'print-config',
     valuePlaceholder: null,
-    description: 'validate the options, print each value and its source, and exit',
+    description:
+      'validate each option, print its value and source, and exit; only a start checks the addresses and the data directory',
   },
   ...settingSpecs.filter(({ secret }) => secret !== 'whole'),
   {

@@ -95,6 +95,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       address,
       replacesCluster,
       isForced,
+      hasClientSecret: settings.has('secret'),
       ...(await probeCredentials(settings, terminal)),
       onProgress: throttleProgress(report),
     });
@@ -160,6 +161,9 @@ function formatRestoreReport(
       ? `becomes   epoch ${epoch} of that cluster, from revision ${firstNewRevision} on`
       : `becomes   an independent cluster, ${clusterId}, from revision ${firstNewRevision} on`,
     ...describeSpacesOnHold(done.keySpacesOnHold).map((text) => `keys      ${text}`),
+    ...(replaces
+      ? []
+      : ['secret    give the node DOOZERD_SECRET, or all users of this machine may read its data']),
     replaces
       ? `next      start this node as before with ${data}, and the others with empty data directories and --seed or --join`
       : `next      ${start} --listen 127.0.0.1:PORT`,

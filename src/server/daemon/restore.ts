@@ -31,6 +31,7 @@ import {
 } from '../lifecycle/index.ts';
 import { type BackupStateRequest, readBackupState } from './backup-store.ts';
 import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.ts';
+import { recordSecret } from './directory-protection.ts';
 import { describeRunning, isRunning, type ProbeCredentials, probeMembers } from './member-probe.ts';
 
 export type RestoreRequest = BackupStateRequest &
@@ -44,6 +45,8 @@ export type RestoreRequest = BackupStateRequest &
      */
     readonly replacesCluster: boolean;
     readonly isForced: boolean;
+    /** The restored node must then have a secret too. */
+    readonly hasClientSecret?: boolean;
   };
 
 /** A summary of the restored data directory. */
@@ -135,6 +138,7 @@ export async function restoreInto(
       isRejection,
     };
     const { restored, state, warnings } = await restoreDataDirectory(deps, createState);
+    if (request.hasClientSecret) await recordSecret(disk);
     return {
       clusterName: state.name,
       clusterId: state.lineage?.clusterId ?? '',

@@ -69,7 +69,9 @@ async function createAndDelete(objects: Record<string, Buffer>, deleted = Object
   for (const [name, body] of Object.entries(objects)) await client.set(`${root}/${name}`, body);
   const revision = await client.revision();
   for (const name of deleted) await client.delete(`${root}/${name}`);
-  return `undo ${root}/example.com ${root}/secrets --to doozer:${revision}`;
+  const directories = new Set(Object.keys(objects).map((name) => `${root}/${name.split('/')[0]}`));
+  const selected = directories.size > 0 ? directories : [`${root}/example.com`, `${root}/secrets`];
+  return `undo ${[...selected].join(' ')} --to doozer:${revision}`;
 }
 
 type Controllers = {

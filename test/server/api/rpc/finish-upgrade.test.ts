@@ -62,3 +62,13 @@ test('rejects a joining node whose protocol predates the behaviour version', asy
     message: expect.stringContaining('install the release that the other nodes run'),
   });
 });
+
+test.each([
+  [{}, 2],
+  [{ rw: 'w', secret: 'w' }, 8],
+])('with files in /ctl/access and the secrets %j, ends at version %i', async (secrets, version) => {
+  const conversation = connectAtVersion(2, secrets);
+  conversation.node.set('/ctl/access/mine', 'x');
+  expect(await finish(conversation)).toMatch(version === 2 ? /DENIED.*DOOZERD_SECRET/ : /members/);
+  expect(conversation.node.state.behaviourVersion).toBe(version);
+});

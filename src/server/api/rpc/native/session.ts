@@ -10,6 +10,7 @@ import {
   type CursorCache,
   type Event,
   fileAt,
+  findRaiseObstacle,
   type Reply,
   type View,
 } from '../../../../core/tree/index.ts';
@@ -282,6 +283,10 @@ export class NativeSession implements Responder<NativeRequest> {
   #changeCluster(request: ChangeRequest): void {
     const operated = this.#requireOperator(request);
     if (operated === null) return;
+    const obstacle = request.kind === 'finishUpgrade' ? findRaiseObstacle(operated.view()) : null;
+    // Without a secret, nobody could remove the files that become accounts.
+    if (obstacle !== null && !this.client.mayManageAccounts)
+      return this.onError(request, new ClusterError('ERR_ACCESS_DENIED', obstacle));
     this.#respondAfterChange(
       request,
       performClusterChange(operated, request, this.#clientProtocolVersionMax),
