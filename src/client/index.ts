@@ -42,6 +42,7 @@ export type {
   LeaderTask,
   LeadOptions,
 } from './locks/election.ts';
+export type { Guarded } from './locks/fence.ts';
 export type { HeldLock } from './locks/held-locks.ts';
 export type { LockOptions } from './locks/lock.ts';
 export type { Lock, PlaceOptions } from './locks/queue.ts';
@@ -68,7 +69,6 @@ export type {
   EventOptions,
   FileStat,
   GrantOptions,
-  Guarded,
   Health,
   Joiner,
   LeaseReport,

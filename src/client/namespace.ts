@@ -79,7 +79,13 @@ import {
   observe,
 } from './locks/election.ts';
 import { JoinLimiter } from './locks/enqueuer.ts';
-import { createFencedSend, type Fence, hasLockGuard, toFence } from './locks/fence.ts';
+import {
+  createFencedSend,
+  type Fence,
+  type Guarded,
+  hasLockGuard,
+  toFence,
+} from './locks/fence.ts';
 import {
   acquireLock,
   acquirePermit,
@@ -104,7 +110,6 @@ import type {
   EventOptions,
   FileStat,
   GrantOptions,
-  Guarded,
   ListOptions,
   Reading,
   ReadOptions,

@@ -9,7 +9,6 @@ import type {
   WrittenBy,
 } from '../protocol/native/index.ts';
 import type { FileContent } from './data/bodies.ts';
-import type { Compare } from './data/transaction.ts';
 import type { LockContext } from './locks/held-locks.ts';
 import type { OwnAddresses } from './services/instance-address.ts';
 
@@ -367,11 +366,3 @@ export type Members = {
   /** The log position of the entry that set this membership. */
   readonly membershipAt: LogPosition;
 };
-
-/** The options of a write that may be fenced. */
-export type Guarded<Options> =
-  | Options
-  | (Omit<Options, 'guard'> & {
-      /** The `guard` of a lock or leadership. The write fails with ERR_LOCK_LOST unless that is still held. */
-      readonly guard: Compare;
-    });

@@ -6,6 +6,14 @@ import type { Branches, Compare } from '../data/transaction.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions } from '../types.ts';
 
+/** The options of a write that may be fenced. */
+export type Guarded<Options> =
+  | Options
+  | (Omit<Options, 'guard'> & {
+      /** The `guard` of a lock or leadership. The write fails with ERR_LOCK_LOST unless that is still held. */
+      readonly guard: Compare;
+    });
+
 /** The compare of a lock's guard. */
 export type Fence = Extract<Compare, { readonly kind: 'created' | 'changed' }>;
 

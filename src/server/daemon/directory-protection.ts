@@ -63,11 +63,6 @@ export async function protectDirectory(
   }
 }
 
-export async function recordSecret(disk: Disk): Promise<void> {
-  await (await disk.open(securityMarks.secret, 'create'))?.close();
-  await disk.syncDirectory('');
-}
-
 const ownNames: ReadonlySet<string> = new Set([
   ...Object.values(dataDirNames),
   ...Object.values(securityMarks),

@@ -31,7 +31,6 @@ import {
 } from '../lifecycle/index.ts';
 import { type BackupStateRequest, readBackupState } from './backup-store.ts';
 import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.ts';
-import { recordSecret } from './directory-protection.ts';
 import { describeRunning, isRunning, type ProbeCredentials, probeMembers } from './member-probe.ts';
 
 export type RestoreRequest = BackupStateRequest &
@@ -135,10 +134,10 @@ export async function restoreInto(
       random,
       logger: pinoLogger('error', {}),
       command: request.command,
+      needsSecret: request.hasClientSecret === true,
       isRejection,
     };
     const { restored, state, warnings } = await restoreDataDirectory(deps, createState);
-    if (request.hasClientSecret) await recordSecret(disk);
     return {
       clusterName: state.name,
       clusterId: state.lineage?.clusterId ?? '',

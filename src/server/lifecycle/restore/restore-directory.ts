@@ -3,11 +3,19 @@ import type { NodeId } from '../../../base/index.ts';
 import type { TreeState } from '../../../core/tree/index.ts';
 import type { Random } from '../../../io/interfaces/index.ts';
 import type { ScratchValues } from '../../backup/index.ts';
-import { markRestore, openWal, readRestoreCommand, type WalDeps } from '../../wal/index.ts';
+import {
+  markRestore,
+  openWal,
+  readRestoreCommand,
+  securityMarks,
+  type WalDeps,
+} from '../../wal/index.ts';
 import { saveFirstState } from '../first-state.ts';
 import { generateNodeId } from '../join/removal.ts';
 
 type RestoreDirectoryDeps = WalDeps & {
+  /** The restored node must not start without a secret. */
+  readonly needsSecret?: boolean;
   readonly random: Random;
   /** The shell command that repeats this restore. */
   readonly command?: string | undefined;
@@ -42,6 +50,8 @@ export async function restoreDataDirectory<
     await wal.recover();
     await result.values?.moveTo(wal.values, result.state);
     await saveFirstState(wal, result.state);
+    if (deps.needsSecret) await (await disk.open(securityMarks.secret, 'create'))?.close();
+    // This also syncs the directory.
     await wal.updateIdentity({ restoreCommand: undefined });
     return result;
   } finally {
