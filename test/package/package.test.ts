@@ -176,13 +176,13 @@ describe('the package, installed into an empty project', () => {
 });
 
 test('the examples in docs/guides/embedding.md run in the project @slow', async () => {
-  expect(embedded).toHaveLength(3);
+  expect(embedded).toHaveLength(4);
   const programs = embedded.map(({ code, file }) => {
     const program = file.replace('.ts', '.mjs');
     project.write(program, javascriptOf(code));
     return project.run(program);
   });
-  expect(await Promise.all(programs)).toEqual([success, success, success]);
+  expect(await Promise.all(programs)).toEqual(programs.map(() => success));
 });
 
 describe("the library's documentation", () => {
