@@ -18,9 +18,12 @@ try {
   const get = ['-a', `doozer:?ca=${address}`, 'get', '/greeting'];
   assert.equal(execFileSync('doozer', get, { encoding: 'utf8' }), 'hello');
   const anything = { '~standard': { validate: (value) => ({ value }) } };
-  const documents = { json: '{"port": 80}', yaml: 'port: 80', toml: 'port = 80' };
-  for (const [ending, text] of Object.entries(documents)) {
-    const path = `/shop.${ending}`;
+  const documents = {
+    '/shop.json': '{"port": 80}',
+    '/billing.yaml': 'port: 80',
+    '/mail.toml': 'port = 80',
+  };
+  for (const [path, text] of Object.entries(documents)) {
     await client.set(path, text);
     execFileSync('doozer', ['-a', address, 'config', 'set', path, 'port', '81'], { stdio: 'pipe' });
     assert.deepEqual((await client.config(path, anything)).value, { port: 81 });
