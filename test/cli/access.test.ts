@@ -48,9 +48,7 @@ describe('doozer access add', () => {
 
   it.each([
     ['/config', ['/config', '/config/**']],
-    ['/config/', ['/config/**']],
-    ['config//**', ['/config/**']],
-    ['/config/*/', ['/config/*/**']],
+    ['config/**', ['/config/**']],
     ['/config/**/', ['/config/**']],
     [' “/a/**”\u00a0', ['/a/**']],
     ["'/a/** b/*'", ['/a/**', '/b/*']],
@@ -78,6 +76,9 @@ describe('doozer access add', () => {
     ['add Operator --read /a', 2, 'choose another name'],
     ['add deploy --write=', 2, '--write is empty; is a shell variable unset?'],
     ['add deploy --write /', 2, "is ambiguous; to grant access to everything, use '/**'"],
+    ['add deploy --write /tenants/', 2, "If you mean all of it, write '/tenants/**'"],
+    ['add deploy --write /tenants//**', 2, 'has an empty name'],
+    ['add deploy --read //**', 2, 'has an empty name'],
     ['add deploy --read /a/**,/b/**', 2, 'each pattern needs its own --read'],
     ['add deploy --read /{a,b}', 2, 'paths cannot contain {'],
     ['add deploy --write /ctl', 2, 'cannot grant permission to write /ctl'],

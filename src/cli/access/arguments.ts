@@ -113,8 +113,7 @@ function parsePattern(right: 'read' | 'write', word: string): string[] {
   if (utf8(text).length > limits.pathBytesMax) {
     throw invalidArgument(`a pattern is longer than the limit of ${limits.pathBytesMax} bytes`);
   }
-  const isDirectory = text.endsWith('/');
-  const path = isDirectory ? text.slice(0, -1) : text;
+  const path = text.replace(/\/$/, '');
   const isWithin = (directory: string): boolean =>
     path === directory || path.startsWith(`${directory}/`);
   const isReserved =
@@ -126,8 +125,13 @@ function parsePattern(right: 'read' | 'write', word: string): string[] {
       `cannot grant permission to ${right} ${path}: it requires DOOZERD_SECRET`,
     );
   }
-  if (path.endsWith('**') || (hasWildcard(path) && !isDirectory)) return [path];
-  return isDirectory ? [`${path}/**`] : [path, `${path}/**`];
+  const isDirectory = text.endsWith('/') && !path.endsWith('**');
+  if (isDirectory || word.includes('//')) {
+    throw invalidArgument(
+      `--${right} "${word}" has an empty name, as when a variable is not set. If you mean all of it, write '${isDirectory ? `${path}/**` : path}'`,
+    );
+  }
+  return hasWildcard(path) ? [path] : [path, `${path}/**`];
 }
 
 const invalidArgument = (reason: string): CliError => new CliError(`Error: ${reason}`);
