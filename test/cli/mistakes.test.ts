@@ -37,22 +37,39 @@ async function expectRefusal(line: string, text: string, input?) {
 describe('a document that a program rejects', () => {
   const rejection = '1 of 1 program rejects it';
 
-  it('needs --force in put, import, undo and rm', async () => {
+  it('needs --force in every command that writes one', async () => {
     const path = '/checked/shop.yaml';
     const invalid = await client().set(path, 'port: x');
     await client().set(path, 'port: 1');
+    await client().set('/invalid.yaml', 'port: x');
     await follow(path);
     for (const [line, input] of [
       [`put ${path}`, 'port: x'],
       ['import /checked', '{"shop.yaml": "port: x"}'],
       [`undo /checked --to ${invalid} --yes`, ''],
       [`rm ${path}`, ''],
+      [`set ${path} -1`, 'port: x'],
+      [`cp /invalid.yaml ${path}`, ''],
+      [`mv /invalid.yaml ${path}`, ''],
+      ['mv /checked /renamed', ''],
     ]) {
       await expectRefusal(line, rejection, input);
       expect((await run(`${line} --force`, input)).status).toBe(0);
       expect(await readText(path)).not.toBe('port: 1');
       expect(await run(`put ${path}`, 'port: 1')).toMatchObject({ status: 0, errors: '' });
     }
+  });
+
+  it('does not hinder a valid one in set, cp and mv', async () => {
+    await fill('/valid', { 'shop.yaml': 'port: 1', 'next.yaml': 'port: 2' });
+    await follow('/valid/shop.yaml');
+    for (const line of [
+      'set /valid/shop.yaml -1',
+      'cp /valid/next.yaml /valid/shop.yaml',
+      'mv /valid/next.yaml /valid/shop.yaml',
+    ])
+      expect((await run(line, 'port: 3')).status, line).toBe(0);
+    expect(await read('/valid')).toEqual({ 'shop.yaml': 'port: 2' });
   });
 
   it('stays in the draft of edit', async () => {
@@ -144,6 +161,20 @@ describe('undo', () => {
     expect((await run(`undo /part --to ${before} --yes`)).status).toBe(0);
     expect(await read('/part')).toEqual({ a: '1', lock: '' });
   });
+});
+
+it('put rejects empty input, also after "-"', async () => {
+  await client().set('/piped', '1');
+  expect(await run('put /piped -', '')).toMatchObject(failure(2, 'standard input is empty'));
+  expect(await readText('/piped')).toBe('1');
+  expect((await run('put /piped -', '2')).status).toBe(0);
+});
+
+it('cp -T rejects a target that ends in an empty name', async () => {
+  await fill('/template', { a: '1' });
+  expect(await run('cp -rT /template /copies/')).toMatchObject(failure(2, 'write /copies'));
+  expect(await read('/copies')).toEqual({});
+  expect((await run('cp -rT /template /copies')).status).toBe(0);
 });
 
 it('touch keeps a lease, and adds none', async () => {

@@ -5,7 +5,9 @@ import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { type Flag, readFlags } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { messageFlag } from '../arguments/shared-flags.ts';
+import { messageFlag, yesFlag } from '../arguments/shared-flags.ts';
+import { checkWithPrograms, skipCheckFlag } from '../config/programs.ts';
+import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
   directoryPrefix,
   formatFileCount,
@@ -47,14 +49,15 @@ const targetFlags = [
 type Context = CommandContext<typeof targetFlags>;
 
 const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced,
-and for a directory the command that restores them is printed.`;
+and for a directory the command that restores them is printed. If a running program rejects the change of a configuration
+document, it needs --force, and the exit status is 1.`;
 const resultHelp = `Exit status 1 if <source> does not exist, or if another client changes an affected file meanwhile. With --json, prints
 {"source": PATH, "target": PATH, "files": COUNT, "atomic": BOOLEAN}.`;
 
 export const cp = defineCommand({
   name: 'cp',
   argumentNames: ['source', 'target'],
-  flags: [recursiveFlag, ...targetFlags, messageFlag],
+  flags: [recursiveFlag, ...targetFlags, skipCheckFlag, messageFlag],
   summary: 'copy a file or directory',
   help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so they do not expire. --recursive
 therefore omits locks and service instances.
@@ -73,18 +76,10 @@ ${resultHelp}`,
 export const mv = defineCommand({
   name: 'mv',
   argumentNames: ['source', 'target'],
-  flags: [
-    ...targetFlags,
-    {
-      name: 'yes',
-      aliases: ['y'],
-      valuePlaceholder: null,
-      description: 'has no effect, because mv never asks',
-    },
-    messageFlag,
-  ],
+  flags: [...targetFlags, yesFlag, skipCheckFlag, messageFlag],
   summary: 'move or rename a file or directory',
-  help: `Moves <source> to <target>. A file keeps its lease.
+  help: `Moves <source> to <target>. A file keeps its lease. A <source> that ends in a slash needs a confirmation or --yes, because
+an empty variable may have produced it.
 ${targetHelp}
 
 Up to ${Math.floor(limits.transactionOperationsMax / 3)} files with 1 MiB in total are moved atomically. More are moved in several steps, after a warning. A file is
@@ -106,6 +101,12 @@ async function transfer(
   const source = parsePathArgument(from);
   const given = parsePathArgument(to);
   if (isMove) rejectClusterPath(source);
+  const guard = isMove && from.endsWith('/') ? new DeletionGuard(context, from) : null;
+  if (flags['no-target-directory'] && /[^/]\/+$/.test(to)) {
+    throw new CliError(
+      `Error: "${to}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean that directory, write ${given}`,
+    );
+  }
   const client = await context.connect();
   const top = await client.stat(source);
   if (top === null) throw new CliError(await describeMissingPath(context, source), status.not);
@@ -126,7 +127,7 @@ async function transfer(
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
   const omitsPresenceFiles = isDirectory && !isMove;
-  const { existingRevisionByPath, hasLeases, targetPaths } = await checkTarget(
+  const { existingRevisionByPath, hasLeases, sourcePaths, targetPaths } = await checkTarget(
     context,
     source,
     target,
@@ -134,6 +135,19 @@ async function transfer(
       omitsPresenceFiles,
       toTargetPath,
     },
+  );
+  await guard?.confirm(
+    `Move ${formatFileCount(sourcePaths.length)} from ${source} to ${target}`,
+    true,
+  );
+  await checkWithPrograms(
+    context,
+    [
+      ...sourcePaths.map((path) => ({ path: toTargetPath(path), origin: path })),
+      ...(isMove ? sourcePaths.map((path) => ({ path, origin: null })) : []),
+    ],
+    async ({ origin }) => (origin === null ? null : ((await client.get(origin))?.body ?? null)),
+    { checksOthers: false },
   );
   const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0
@@ -207,6 +221,7 @@ async function checkTarget(
     toTargetPath,
   }: { readonly omitsPresenceFiles: boolean; readonly toTargetPath: (path: string) => string },
 ): Promise<{
+  readonly sourcePaths: readonly string[];
   readonly targetPaths: readonly string[];
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
   /** True if a file of the source has a lease. */
@@ -219,11 +234,10 @@ async function checkTarget(
   }
   const client = await connect();
   const sourceFiles = await listFiles(terminal, client, source);
-  const wanted = new Set(
-    sourceFiles
-      .filter((file) => !(omitsPresenceFiles && isPresenceFile(file)))
-      .map(({ path }) => toTargetPath(path)),
-  );
+  const sourcePaths = sourceFiles
+    .filter((file) => !(omitsPresenceFiles && isPresenceFile(file)))
+    .map(({ path }) => path);
+  const wanted = new Set(sourcePaths.map(toTargetPath));
   const existingRevisionByPath = new Map(
     (await listFiles(terminal, client, target)).map(({ path, revision }) => [path, revision]),
   );
@@ -244,7 +258,7 @@ async function checkTarget(
   const [obstacle] = findBlockingFiles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
   const hasLeases = sourceFiles.some(({ lease }) => Boolean(lease));
-  return { targetPaths: [...wanted], existingRevisionByPath, hasLeases };
+  return { sourcePaths, targetPaths: [...wanted], existingRevisionByPath, hasLeases };
 }
 
 async function* readSource(

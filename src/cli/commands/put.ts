@@ -3,8 +3,8 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
 import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { forceFlag, leaseFlag, messageFlag } from '../arguments/shared-flags.ts';
-import { checkHelp, checkWithPrograms } from '../config/programs.ts';
+import { leaseFlag, messageFlag } from '../arguments/shared-flags.ts';
+import { checkHelp, checkWithPrograms, skipCheckFlag } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
@@ -33,7 +33,7 @@ export const put = defineCommand({
         'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
     },
     leaseFlag,
-    { ...forceFlag, description: 'write even if a running program rejects the value' },
+    skipCheckFlag,
     messageFlag,
   ],
   summary: 'write a file',
@@ -41,7 +41,7 @@ export const put = defineCommand({
 file, and "-" or no value reads standard input. Write "@@" for a value that starts with "@", and put "--" before one
 that starts with "-" and is not a number. A value can have up to 1 MiB.
 
-Without a value, empty input is rejected, because a shell variable was probably unset. To write an empty file, pass ''.
+Empty standard input is rejected, because a variable was probably unset, or a command failed. For an empty file, pass ''.
 
 ${checkHelp}
 
@@ -81,7 +81,7 @@ async function readValue(
 ): Promise<Uint8Array> {
   if (value === undefined || value === '-') {
     const body = await terminal.readInput(bytesMax);
-    if (body.length > 0 || value === '-') return body;
+    if (body.length > 0) return body;
     throw new CliError(
       "Error: there is no value and standard input is empty, so nothing was written; for an empty file, pass ''",
     );

@@ -6,6 +6,7 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseRevisionArgument } from '../arguments/numbers.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { leaseFlag, messageFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
+import { checkHelp, checkWithPrograms, skipCheckFlag } from '../config/programs.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
@@ -15,11 +16,13 @@ import { type CommandContext, defineCommand, type Subcommand } from '../subcomma
 export const add = defineCommand({
   name: 'add',
   argumentNames: ['path'],
-  flags: [leaseFlag, messageFlag],
+  flags: [leaseFlag, skipCheckFlag, messageFlag],
   summary: 'create a file from standard input',
   examples: ['printf blue | doozer add /config/colour'],
   help: `Reads the body from standard input and writes it to a new file at <path>. Fails with REV_MISMATCH and exit status 1 if
 the file exists. A body of more than 1 MiB is rejected before anything is sent.
+
+${checkHelp}
 
 With --lease, the file is deleted when that lease ends.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
@@ -29,7 +32,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
 export const set = defineCommand({
   name: 'set',
   argumentNames: ['path', 'rev'],
-  flags: [leaseFlag, messageFlag],
+  flags: [leaseFlag, skipCheckFlag, messageFlag],
   summary: 'write a file from standard input, if it is unchanged',
   examples: ['printf green | doozer set /config/colour 41'],
   help: `Reads the body from standard input and writes it to the file at <path>, if the file's revision is <rev> or less.
@@ -40,6 +43,8 @@ Empty input is rejected, because the command before it may have failed, or <rev>
 below /ctl, and if <rev> is 0 or exactly the file's revision.
 A body of more than 1 MiB is rejected before anything is sent.
 
+${checkHelp}
+
 With --lease, the file is deleted when that lease ends.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
   run: async (context, [path = '', rev = '']) => write(context, path, parseRevisionArgument(rev)),
@@ -47,14 +52,21 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
 
 /** Writes standard input to the file at `path`. */
 async function write(
-  { connect, flags: { lease }, print, terminal }: CommandContext<[typeof leaseFlag]>,
+  context: CommandContext<[typeof leaseFlag]>,
   path: string,
   guard: number,
 ): Promise<undefined> {
+  const {
+    connect,
+    flags: { lease },
+    print,
+    terminal,
+  } = context;
   checkPathArgument(path);
   const client = await connect();
   const body = await terminal.readInput(valueBytesMaxAt(path));
   if (body.length === 0) await checkEmptyBody(client, path, guard);
+  await checkWithPrograms(context, [{ path }], () => body);
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });
   await print(`${revision}\n`, { path, revision });
 }

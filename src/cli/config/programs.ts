@@ -19,6 +19,7 @@ import {
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
+import { forceFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ConfigContext } from './flags.ts';
@@ -174,6 +175,11 @@ export async function suggestFollowedPath(
 
 export const checkHelp = `A configuration document is first checked by the running programs that follow it, as with "doozer config", and so is any
 other file on a terminal. If one rejects the change, it needs --force, and the exit status is 1.`;
+
+export const skipCheckFlag = {
+  ...forceFlag,
+  description: 'write even if a running program rejects the value',
+} as const;
 
 type OfferedFile = ConfigQuery['files'][number];
 

@@ -297,7 +297,7 @@ describe('the undo command', () => {
   });
 });
 
-it.each(['mv /from/ /to', 'mv --yes /from/ /to'])('moves a directory with "%s"', async (line) => {
+it.each(['mv /from /to', 'mv --yes /from/ /to'])('moves a directory with "%s"', async (line) => {
   await run('rm -rf /to');
   await fill('/from', { a: '1' });
   expect(await run(line)).toMatchObject({

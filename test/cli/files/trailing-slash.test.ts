@@ -27,6 +27,7 @@ describe.each([
   ['import --prune', command('import /apps/ --prune'), command('import /apps --prune')],
   ['import --force', command('import / --prune --force'), command('import / --prune --yes')],
   ['del --prefix', command('del --prefix /apps/'), command('del --prefix /apps/ --yes')],
+  ['mv', command('mv /apps/ /archive/'), command('mv /apps /archive/')],
   ['HTTP DELETE', http('/apps/'), http('/apps')],
   [
     'deleteTree',
