@@ -1,6 +1,6 @@
 // A lock that one client takes as a leased file, as the HTTP guide shows, and another as a queue.
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Namespace } from '../../../src/client/namespace.ts';
+import { Watches } from '../../../src/client/data/watch.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { startProgram } from '../program.ts';
@@ -44,7 +44,7 @@ it.each([
   const path = `/lock/${name}`;
   await take(path);
   const { lease } = await client().get(path);
-  const watch = vi.spyOn(Namespace.prototype, 'watch');
+  const watch = vi.spyOn(Watches.prototype, 'startForLock');
   onTestFinished(() => watch.mockRestore());
   const acquiring = acquire(path);
   await until(() => watch.mock.calls.some(([glob]) => path.endsWith(glob)), 'the wait');
