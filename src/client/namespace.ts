@@ -52,7 +52,7 @@ import {
   toDecision,
   when,
 } from './data/transaction.ts';
-import { deleteTree } from './data/tree-deletion.ts';
+import { deleteTree, rootDeletionError } from './data/tree-deletion.ts';
 import { type Updater, updateFile } from './data/update.ts';
 import { Watches } from './data/watch.ts';
 import { countExpiring } from './leases/expiring-count.ts';
@@ -411,7 +411,7 @@ export class Namespace {
    * never deleted. `timeoutMs` applies to each request.
    *
    * @throws ERR_BAD_PATH if an empty variable may have produced the path: it ends in a slash, is `/` in
-   * a namespace whose prefix does, or is the whole tree without a `guard`. The errors of `walk` and
+   * a namespace whose prefix does, or is `/` without a revision as its `guard`. The errors of `walk` and
    * `transact`, with an unknown effect if some files were deleted.
    */
   async deleteTree(path: string, options: Guarded<DeleteTreeOptions> = {}): Promise<number> {
@@ -422,6 +422,8 @@ export class Namespace {
     const captured = captureOptions(options, deleteTreeRules);
     checkString(path, 'path');
     const absolute = this.#prefix.prependToDeletion(path);
+    if (path === '/' && captured.guard === undefined && !/.\/$/.test(absolute))
+      throw rootDeletionError(absolute);
     return this.#requests.pendingWork.track(() => deleteTree(this.#components, absolute, captured));
   }
 

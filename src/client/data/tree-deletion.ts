@@ -182,6 +182,17 @@ export class TreeDeletion {
   }
 }
 
+/** Returns the error for an unconfirmed deletion of `/`, which stands for the directory `absolute`. */
+export function rootDeletionError(absolute: string): ClusterError {
+  const remedy = 'If you mean that, pass a revision as the guard, such as { guard: -1 }';
+  const [what, alternative] =
+    absolute === '/' ? ['tree', ''] : ['namespace', `, or delete "${absolute}" through the client`];
+  return new ClusterError(
+    'ERR_BAD_PATH',
+    `Cannot delete "/": it is the whole ${what}, as when a variable is not set. ${remedy}${alternative}`,
+  );
+}
+
 /** Implements `Namespace.deleteTree`. `path` is absolute. */
 export async function deleteTree(
   { requests, sendFenced }: Pick<ClientComponents, 'requests' | 'sendFenced'>,
@@ -190,11 +201,6 @@ export async function deleteTree(
 ): Promise<number> {
   if (onProgress !== undefined) checkFunction(onProgress, 'onProgress option');
   const action = `Cannot delete ${checkString(path, 'path')}`;
-  if (path === '/' && guard === undefined) {
-    const reason = 'it is the whole tree, as when a variable is not set';
-    const remedy = 'If you mean that, pass a guard, such as { guard: -1 }';
-    throw new ClusterError('ERR_BAD_PATH', `${action}: ${reason}. ${remedy}`);
-  }
   const deps: TreeDeletionDeps = {
     isFile: async (at) =>
       (await requests.read(action, { kind: 'stat', path: at }, options)).what === 'file',

@@ -36,8 +36,13 @@ describe.each([
   ],
   [
     'deleteTree in a namespace',
-    () => client().namespace('/apps/').deleteTree('/'),
+    () => client().namespace('/apps/').deleteTree('/', { guard: -1 }),
+    () => client().namespace('/apps').deleteTree('/', { guard: -1 }),
+  ],
+  [
+    'deleteTree of the root of a namespace',
     () => client().namespace('/apps').deleteTree('/'),
+    () => client().namespace('/apps').deleteTree('/', { guard: -1 }),
   ],
   [
     'deleteTree of the root',
