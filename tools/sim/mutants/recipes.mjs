@@ -109,7 +109,7 @@ export const recipes = [
     bug: 'the guard given to a lock holder always passes',
     source: 'etcd#22082, #11457; Kleppmann 2016',
     file: 'src/client/locks/queue.js',
-    test: 'test/client/lock.test.ts',
+    test: 'test/client/locks/lock.test.ts',
     edits: [
       [
         "return when.created(this.path, '=', this.token);",
@@ -122,7 +122,7 @@ export const recipes = [
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
     file: 'src/client/locks/queue.js',
-    test: 'test/client/lock.test.ts',
+    test: 'test/client/locks/lock.test.ts',
     edits: [
       [
         'await waitForBlocker(this.#client, blocker, ',

@@ -2,9 +2,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { ClusterError, createPrng } from '../../src/base/index.ts';
-import { collectWarnings } from './warnings.ts';
-import { begin, codeOf, outcomeOf, World } from './world.ts';
+import { ClusterError, createPrng } from '../../../src/base/index.ts';
+import { collectWarnings } from '../warnings.ts';
+import { begin, codeOf, outcomeOf, World } from '../world.ts';
 
 /**
  * Joins, releases and cancels at random, several at a time. After each step, exactly the entries

@@ -1,10 +1,10 @@
 // Locks: which client is first, which is woken, and what is left behind.
 import { beforeEach, describe, expect, it } from 'vitest';
-import { must } from '../../src/base/index.ts';
-import type { Lock, LockOptions } from '../../src/client/index.ts';
-import type { FakeCluster } from './fake-cluster.ts';
-import type { FakeNode } from './fake-node.ts';
-import { outcomeOf, World } from './world.ts';
+import { must } from '../../../src/base/index.ts';
+import type { Lock, LockOptions } from '../../../src/client/index.ts';
+import type { FakeCluster } from '../fake-cluster.ts';
+import type { FakeNode } from '../fake-node.ts';
+import { outcomeOf, World } from '../world.ts';
 
 let world: World;
 let cluster: FakeCluster;

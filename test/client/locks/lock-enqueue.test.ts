@@ -1,7 +1,7 @@
 // Locks that use the `enqueue` command: what they cost, and what they leave behind.
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Client, ClientOptions, Lock } from '../../src/client/index.ts';
-import { outcomeOf, World } from './world.ts';
+import type { Client, ClientOptions, Lock } from '../../../src/client/index.ts';
+import { outcomeOf, World } from '../world.ts';
 
 let world: World;
 beforeEach(() => {

@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { doozerd } from '../../src/cli/doozerd/main.ts';
-import { settingSpecs, variableName } from '../../src/cli/doozerd/names.ts';
-import { createAuthority } from '../../src/io/x509/index.ts';
-import { FakeTerminal } from './fake-terminal.ts';
+import { doozerd } from '../../../src/cli/doozerd/main.ts';
+import { settingSpecs, variableName } from '../../../src/cli/doozerd/names.ts';
+import { createAuthority } from '../../../src/io/x509/index.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'doozer-config-'));
 afterAll(() => rmSync(directory, { recursive: true }));

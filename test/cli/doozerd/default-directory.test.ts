@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { doozerd } from '../../src/cli/doozerd/main.ts';
-import { requireDataDirectory } from '../../src/cli/doozerd/mistakes.ts';
-import { startProgram } from '../cli/program.ts';
-import { FakeTerminal } from './fake-terminal.ts';
+import { doozerd } from '../../../src/cli/doozerd/main.ts';
+import { requireDataDirectory } from '../../../src/cli/doozerd/mistakes.ts';
+import { startProgram } from '../../cli/program.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
 
 async function start(line: string, env = {}, overrides = {}) {
   const terminal = new FakeTerminal('', env);

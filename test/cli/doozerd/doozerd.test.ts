@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { AssertionError, ClusterError } from '../../src/base/index.ts';
-import { doozerd } from '../../src/cli/doozerd/main.ts';
-import type { DaemonOptions } from '../../src/server/daemon/index.ts';
-import { FakeTerminal } from './fake-terminal.ts';
+import { AssertionError, ClusterError } from '../../../src/base/index.ts';
+import { doozerd } from '../../../src/cli/doozerd/main.ts';
+import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
 
 async function run(words: string[], env: Record<string, string> = {}) {
   const terminal = new FakeTerminal('', env);

@@ -1,8 +1,8 @@
 // `close` while a function holds a lock, and a lock's guard as an option of writes.
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ClusterError } from '../../src/base/index.ts';
-import { get, isTemporary, put, when } from '../../src/client/index.ts';
-import { outcomeOf, World } from './world.ts';
+import { ClusterError } from '../../../src/base/index.ts';
+import { get, isTemporary, put, when } from '../../../src/client/index.ts';
+import { outcomeOf, World } from '../world.ts';
 
 let world: World;
 beforeEach(() => {

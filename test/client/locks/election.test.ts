@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { decodeUtf8 } from '../../src/base/index.ts';
-import type { Leadership } from '../../src/client/index.ts';
-import { outcomeOf, World } from './world.ts';
+import { decodeUtf8 } from '../../../src/base/index.ts';
+import type { Leadership } from '../../../src/client/index.ts';
+import { outcomeOf, World } from '../world.ts';
 
 let world: World;
 beforeEach(() => {
