@@ -262,7 +262,7 @@ export class Client extends Namespace {
   async #drainAndClose(timeoutMs: number, force = false): Promise<void> {
     if (!(await this.drain({ timeoutMs })) && this.#closePromise === null) {
       warn(
-        `The client was closed with work still in progress after draining for ${timeoutMs} ms; raise "timeoutMs", or check the result of drain() before you call close()`,
+        `The client is closing with work still in progress after draining for ${timeoutMs} ms; raise "timeoutMs", or check the result of drain() before you call close()`,
       );
     }
     await this.close({ force });

@@ -52,6 +52,7 @@ describe('a document that a program rejects', () => {
       [`cp /invalid.yaml ${path}`, ''],
       [`mv /invalid.yaml ${path}`, ''],
       ['mv /checked /renamed', ''],
+      [`del ${path} -1`, ''],
     ]) {
       await expectRefusal(line, rejection, input);
       expect((await run(`${line} --force`, input)).status).toBe(0);

@@ -113,6 +113,7 @@ export const del = defineCommand({
     },
     prefixFlag,
     yesFlag,
+    skipCheckFlag,
     messageFlag,
   ],
   summary: 'delete a file, if it is unchanged',
@@ -148,6 +149,7 @@ With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "ch
     checkPathArgument(path);
     const client = await context.connect();
     await warnIfEtcdKey(context, path);
+    await checkWithPrograms(context, [{ path }], () => null);
     await client.delete(path, guard);
     return status.done;
   },

@@ -71,10 +71,10 @@ export class DeletionGuard {
     if (!this.needsConfirmation || !(isMost || this.#isRisky)) return;
     if (this.#prompt === undefined) {
       throw new CliError(
-        `Error: there is no terminal to confirm "${action}"; nothing was deleted; add --yes`,
+        `Error: there is no terminal to confirm "${action}"; nothing was changed; add --yes`,
       );
     }
     if (!(await askYesOrNo(this.#prompt, `${action}?`)))
-      throw new CliError('doozer: nothing was deleted');
+      throw new CliError('doozer: nothing was changed');
   }
 }

@@ -51,12 +51,7 @@ export function createFencedSend(requests: Requests, fence: Fence): Send {
       throw new TypeError('A transaction with a "guard" cannot write in "ifFalse"');
     const fenced = { compares: [fence, ...compares], ifFalse: [check, ...ifFalse] };
     const transaction = { ...request, ...fenced, kind: 'transact' } as const;
-    const reply = await requests.send<'transact'>(
-      action,
-      transaction,
-      options,
-      overrides as object,
-    );
+    const reply = await requests.send<'transact'>(action, transaction, options, overrides);
     if (reply.succeeded) return reply;
     const [read, ...results] = reply.results;
     if (read?.kind === 'read' && read.file?.created === fence.revision)

@@ -65,7 +65,7 @@ it('stays on standby while the cluster temporarily rejects it', async () => {
   const { address, cluster, fatalErrors, node, said: lines, start } = await machine();
   const held = await (await connected({ addresses: [address] })).lock(lock);
   const one = start();
-  await until(() => node.count('create') === 2);
+  await until(() => node.count('create') + node.count('enqueue') === 2);
   aMinuteLater();
   cluster.secret = 'another';
   node.cut();
@@ -116,7 +116,7 @@ it('does not resume the lock in a disk image, but queues behind the original', a
   const original = start({ localRecord: { read: () => null, write } });
   const token = await waitForToken(original);
   const copy = start({ boot: 'second', localRecord: { read: () => line, write: () => true } });
-  await until(() => node.count('create') === 2);
+  await until(() => node.count('create') + node.count('enqueue') === 2);
   expect(copy.lease).toBeNull();
   original.release();
   expect(await waitForToken(copy)).toBeGreaterThan(token);

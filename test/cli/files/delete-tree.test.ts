@@ -35,7 +35,7 @@ describe('doozer del --recursive', () => {
       questions.push(question);
       return typed;
     };
-    const no = { status: 2, output: '', errors: 'doozer: nothing was deleted\n' };
+    const no = { status: 2, output: '', errors: 'doozer: nothing was changed\n' };
     expect(await run(['/d'], answer('\n'))).toEqual(no);
     expect(deletions()).toBe(0);
     const entries = cluster.state.appliedIndex;
