@@ -40,6 +40,7 @@ function getOutcome(seed: number): Promise<RunOutcome> {
   return outcomes.get(seed);
 }
 
+/** In this run, a removed node also wants to attach again while it confirms its removal. */
 const stallSeed = 910417;
 
 describe('a run', () => {

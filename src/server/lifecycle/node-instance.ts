@@ -288,6 +288,7 @@ export class NodeInstance {
       // A node that does not know its cluster's id and epoch cannot tell whether it is querying its
       // own cluster.
       rejoinIfRemoved: () => void (this.#lineage !== null && this.#rejoinIfRemoved()),
+      isConfirmingRemoval: () => this.#isConfirmingRemoval,
       onPermanentRemoval: (error) => this.#stayOut(error),
       onAttached: (lineage) => this.#onAttached(lineage),
       signal: this.#shell.signal,

@@ -34,6 +34,7 @@ export type JoinerDeps = {
   readonly belongsToCluster: () => boolean;
   /** Checks whether the cluster has removed this node and, if so, makes it rejoin. */
   readonly rejoinIfRemoved: () => void;
+  readonly isConfirmingRemoval: () => boolean;
   readonly onPermanentRemoval: (error: PermanentRemovalError) => void;
   /**
    * Called once the cluster has added the node. Resolves when the data directory records that.
@@ -110,7 +111,10 @@ export class Joiner {
       const isLeaderless = raft.leader === null;
       const hasVote = isVoter(raft.membership, node.id);
       if (isLeaderless && wasLeaderless && hasVote) this.#deps.rejoinIfRemoved();
-      if (!isLeaderless || !wasLeaderless || hasVote || this.#listAttachAddresses().length === 0) {
+      // A request that arrived after the confirmation of a removal would add the abandoned id again.
+      const needsAttach =
+        isLeaderless && wasLeaderless && !hasVote && !this.#deps.isConfirmingRemoval();
+      if (!needsAttach || this.#listAttachAddresses().length === 0) {
         this.scheduleLeaderCheck(isLeaderless);
         return;
       }
