@@ -36,7 +36,12 @@ export function processSignals(): Signals {
     controller.abort();
   });
   const others = terminatingSignals.filter((name) => name !== 'SIGINT');
-  const pass = (signal: NodeJS.Signals): void => handler?.(signal as TerminatingSignal);
+  // This listener outlives the handler, because removing it would discard a signal that has just arrived.
+  const pass = (signal: NodeJS.Signals): void => {
+    if (handler !== null) return handler(signal as TerminatingSignal);
+    process.off(signal, pass);
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+  };
   // Ignore Ctrl-Z: if this process were suspended, the lock would expire while the program kept
   // running.
   const ignore = (): void => undefined;
@@ -44,11 +49,11 @@ export function processSignals(): Signals {
     interrupted: controller.signal,
     interceptSignals: (next) => {
       handler = next;
-      for (const name of others) process.on(name, pass);
+      for (const name of others)
+        if (!process.listeners(name).includes(pass)) process.on(name, pass);
       process.on('SIGTSTP', ignore);
       return () => {
         handler = null;
-        for (const name of others) process.off(name, pass);
         process.off('SIGTSTP', ignore);
       };
     },

@@ -1,0 +1,14 @@
+import { spawnSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+
+const module = new URL('../../../dist/src/cli/process/signals.js', import.meta.url);
+
+test.each(['SIGTERM', 'SIGHUP'])('%s ends the process if it arrives as a program exits', (name) => {
+  const script = `
+    const { processSignals } = await import(${JSON.stringify(module.href)});
+    const release = processSignals().interceptSignals(() => {});
+    process.kill(process.pid, '${name}');
+    release();
+    setTimeout(() => {}, 60_000);`;
+  expect(spawnSync(process.execPath, ['--input-type=module', '-e', script]).signal).toBe(name);
+});
