@@ -12,7 +12,7 @@ import type { Terminal } from '../terminal.ts';
 type DeletionGuardOptions = {
   /** A prefix needs its trailing slash, because `/app` also selects `/apple`. */
   readonly isPrefix?: boolean;
-  /** Replaces `terminal.prompt`. With `null`, nobody is asked. */
+  /** Replaces `terminal.prompt`. `null` disables the prompt. */
   readonly prompt?: Terminal['prompt'] | null;
   /** True if a script must pass --yes for any path. */
   readonly needsConfirmation?: boolean;

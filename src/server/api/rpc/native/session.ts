@@ -284,7 +284,7 @@ export class NativeSession implements Responder<NativeRequest> {
     const operated = this.#requireOperator(request);
     if (operated === null) return;
     const obstacle = request.kind === 'finishUpgrade' ? findRaiseObstacle(operated.view()) : null;
-    // Without a secret, nobody could remove the files that become accounts.
+    // Without a secret, no client could remove the files that become accounts.
     if (obstacle !== null && !this.client.mayManageAccounts)
       return this.onError(request, new ClusterError('ERR_ACCESS_DENIED', obstacle));
     this.#respondAfterChange(
