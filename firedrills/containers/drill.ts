@@ -29,6 +29,7 @@ const backupSecret = {
   DOOZERD_RESTORE_WAIT: '3s',
   AWS_ENDPOINT_URL: storeUrl,
   AWS_REGION: 'us-east-1',
+  AWS_EC2_METADATA_DISABLED: 'true',
   AWS_ACCESS_KEY_ID: 'drill',
   AWS_SECRET_ACCESS_KEY: randomBytes(12).toString('hex'),
 };

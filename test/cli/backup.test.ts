@@ -70,7 +70,7 @@ async function createBackup(
   await populate(runningCluster, clock);
   await clock.advance(1000);
   mkdirSync(join(directory, name), { recursive: true });
-  const store = await openStore(join(directory, name), {});
+  const store = await openStore(join(directory, name));
   await initStore({ store, key: null }, true);
   for (const [object, { bytes }] of backupStore.store.objects) {
     if (object.includes('/')) await store.create(object, bytes);

@@ -2,6 +2,17 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
 
+// No test, and no program that inherits its environment, may use real credentials, a real proxy or a
+// real instance metadata service.
+for (const name of Object.keys(process.env))
+  if (/^(?:AWS_|(?:HTTPS?|NO)_PROXY$)/i.test(name)) delete process.env[name];
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+// A profile's `credential_source` ignores the variable above.
+process.env['AWS_EC2_METADATA_SERVICE_ENDPOINT'] = 'http://127.0.0.1:1';
+process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
+process.env['AWS_CONFIG_FILE'] = '/nonexistent';
+process.env['AWS_SHARED_CREDENTIALS_FILE'] = '/nonexistent';
+
 // Property tests use a fixed seed. `RANDOM_SEED=2 npm test` runs different cases.
 fc.configureGlobal({ seed: Number(process.env['RANDOM_SEED'] ?? 1) });
 

@@ -11,6 +11,7 @@ const specifiers = [
   ...['chrono-node/en', 'diff', 'dotenv', 'jsonc-parser'],
   ...['prom-client', 'properties-file/parser', 'smol-toml', 'toml-eslint-parser'],
   ...['undici', 'yaml'],
+  ...['@aws-sdk/credential-provider-node', '@smithy/core/config', '@smithy/fetch-http-handler'],
 ];
 
 const toBaseName = (specifier) => `package-${specifier.replace('@', '').replaceAll('/', '-')}`;
@@ -41,6 +42,8 @@ export const bundlePackages = () =>
     metafile: true,
     // jsonc-parser's `main` hides its imports from a bundler.
     mainFields: ['module', 'main'],
+    // The warning concerns later versions of AWS's packages, which a user of doozer does not choose.
+    define: { 'process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED': '"true"' },
     plugins: [packageEntries],
   });
 

@@ -30,15 +30,8 @@ export const backupLimits = {
   storePageNames: 1000,
   /** Concurrent object deletions. */
   storeDeletesMax: 16,
-  /** How long before expiry credentials are renewed, and the interval between renewal attempts. */
-  storeRenewMs: 300_000,
-  storeRenewRetryMs: 30_000,
-  /**
-   * The timeout for a credentials provider, and the shorter one for the instance metadata service,
-   * which may not exist.
-   */
+  /** The timeout for fetching credentials. */
   storeCredentialsMs: 10_000,
-  storeMetadataMs: 1000,
   /**
    * Concurrent file system calls to a backup directory; further ones wait. A hung call occupies one
    * of the four threads that the WAL also needs.

@@ -65,11 +65,9 @@ export async function parseDataOptions(
       }
       // A relative store path is also resolved against the original working directory.
       const isDirectory = !/^[a-z][a-z0-9+.-]*:\/\//i.test(url);
-      const store = await openStore(isDirectory ? resolve(cwd, url) : url, terminal.env).catch(
-        (error: Error) => {
-          throw runUsageError(`--keep ${truncateForMessage(path)}: ${error.message}`);
-        },
-      );
+      const store = await openStore(isDirectory ? resolve(cwd, url) : url).catch((error: Error) => {
+        throw runUsageError(`--keep ${truncateForMessage(path)}: ${error.message}`);
+      });
       const isCopy = copied.length > 0;
       return {
         root: resolveExisting(resolve(cwd, path)),

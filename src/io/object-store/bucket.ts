@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { ClusterError, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
-import { type AwsProfile, getEndpoint, readProfile } from './shared-files.ts';
+import type { AwsProfile } from './profile.ts';
 
 /** The location of an S3 bucket and the key prefix that doozer uses in it. */
 export type Bucket = {
@@ -24,7 +24,7 @@ const badArgument = (message: string): ClusterError =>
  * Parses an `s3://` URL, and reads the endpoint and region from the environment or profile. @throws
  * ERR_BAD_ARGUMENT
  */
-export async function resolveBucket(url: string, env: Env): Promise<Bucket> {
+export function resolveBucket(url: string, env: Env, profile: AwsProfile): Bucket {
   // Some programs accept credentials or options in the URL, so the error does not quote it.
   const [, bucket = '', rest = ''] =
     /^s3:\/\/([a-z0-9][a-z0-9._-]*)(?:\/+([^?#]*))?$/i.exec(url) ?? [];
@@ -33,8 +33,7 @@ export async function resolveBucket(url: string, env: Env): Promise<Bucket> {
     throw badArgument(
       'Invalid S3 URL: use s3://BUCKET/PREFIX; credentials, endpoint and region come from the environment',
     );
-  const profile = await readProfile(env);
-  const endpoint = getEndpoint(env, profile, 's3');
+  const endpoint = getEndpoint(env, profile);
   if (endpoint !== null && !isEndpoint(endpoint))
     throw badArgument(
       'Invalid S3 endpoint in AWS_ENDPOINT_URL: use a URL of the form https://HOST:PORT',
@@ -43,21 +42,22 @@ export async function resolveBucket(url: string, env: Env): Promise<Bucket> {
     bucket,
     prefix: parts.map((part) => `${part}/`).join(''),
     endpoint: endpoint?.replace(/\/+$/, '') ?? null,
-    region:
-      env['AWS_REGION'] ||
-      env['AWS_DEFAULT_REGION'] ||
-      profile.settings?.get('region') ||
-      'us-east-1',
+    region: env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || profile['region'] || 'us-east-1',
     isVirtualHosted: wantsVirtualHost(env, profile, endpoint) && fitsHostName(bucket, endpoint),
     encryptionHeaders: encryptionHeaders(env),
   };
 }
 
+/** Returns the configured endpoint, or `null` for AWS's own. */
+function getEndpoint(env: Env, profile: AwsProfile): string | null {
+  if (env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS']?.toLowerCase() === 'true') return null;
+  const given = env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'];
+  return given || profile['s3.endpoint_url'] || profile['endpoint_url'] || null;
+}
+
 function wantsVirtualHost(env: Env, profile: AwsProfile, endpoint: string | null): boolean {
   const given =
-    trimBlanks(env['DOOZER_S3_ADDRESSING_STYLE'] ?? '') ||
-    profile.settings?.get('s3.addressing_style') ||
-    'auto';
+    trimBlanks(env['DOOZER_S3_ADDRESSING_STYLE'] ?? '') || profile['s3.addressing_style'] || 'auto';
   const style = given.toLowerCase();
   if (style === 'auto') return endpoint === null;
   if (style === 'virtual' || style === 'path') return style === 'virtual';
@@ -96,10 +96,6 @@ function encryptionHeaders(env: Env): Record<string, string> {
   return { [encryptionHeader]: algorithm, [`${encryptionHeader}-aws-kms-key-id`]: keyId };
 }
 
-/** Returns the host name of an AWS service. Regions in China use a separate domain. */
-export const awsHost = (service: string, region: string): string =>
-  `${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
-
 function isEndpoint(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, username, password, search, hash } = new URL(text);
@@ -114,7 +110,8 @@ export function objectUrl(
   region: string,
   key: string,
 ): URL {
-  const root = endpoint ?? `https://${awsHost('s3', region)}`;
+  const root =
+    endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
   const base = isVirtualHosted ? root.replace('://', `://${bucket}.`) : `${root}/${bucket}`;
   return new URL(`${base}/${key.split('/').map(percentEncode).join('/')}`);
 }

@@ -1,10 +1,11 @@
 // Sends requests to S3 and STS through the configured proxy, and with the configured certificate authorities.
 import { readFile } from 'node:fs/promises';
 import { BlockList, isIP } from 'node:net';
-import type { Dispatcher, RequestInit as UndiciInit } from 'undici';
+import { getHomeDir } from '@smithy/core/config';
+import { Agent, type Dispatcher, fetch, ProxyAgent, type RequestInit as UndiciInit } from 'undici';
 import { ClusterError, decodeText, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
-import { expandHome, readProfile } from './shared-files.ts';
+import type { AwsProfile } from './profile.ts';
 import { storeRefusedError } from './store-errors.ts';
 import type { Fetch } from './web.ts';
 
@@ -19,23 +20,20 @@ export class ProxyFailure extends Error {
 }
 
 /** @throws ERR_BAD_ARGUMENT if the CA bundle cannot be used. */
-export async function createFetch(env: Env): Promise<Fetch> {
-  const ca = await readCaBundle(env);
+export async function createFetch(env: Env, profile: AwsProfile): Promise<Fetch> {
+  const ca = await readCaBundle(env, profile);
   const tls = ca === null ? {} : { ca };
   const dispatchers = new Map<string, Dispatcher>();
   return async (url, init) => {
     const proxy = proxyFor(new URL(url), env);
-    if (proxy === null && ca === null) return fetch(url, init);
-    // Use undici's `fetch`. Node's own has no options for a proxy or a CA bundle, and may not
-    // accept a dispatcher of another undici version.
-    const undici = await import('./undici.ts');
+    // Node's own `fetch` has no options for a proxy or a CA bundle, and follows NODE_USE_ENV_PROXY.
     const uri = proxy?.href ?? '';
     const dispatcher =
       dispatchers.get(uri) ??
       (proxy === null
-        ? new undici.Agent({ connect: tls })
+        ? new Agent({ connect: tls })
         : // Proxies usually allow tunnels only for HTTPS.
-          new undici.ProxyAgent({ uri, requestTls: tls, proxyTls: tls, proxyTunnel: false }));
+          new ProxyAgent({ uri, requestTls: tls, proxyTls: tls, proxyTunnel: false }));
     dispatchers.set(uri, dispatcher);
     const options = {
       ...(init as Omit<UndiciInit, 'dispatcher'>),
@@ -43,25 +41,27 @@ export async function createFetch(env: Env): Promise<Fetch> {
       dispatcher,
     };
     try {
-      return await undici.fetch(url, options);
+      return await fetch(url, options);
     } catch (error) {
       throw proxy === null ? error : new ProxyFailure(proxy, error);
     }
   };
 }
 
-async function readCaBundle(env: Env): Promise<string | null> {
+async function readCaBundle(env: Env, profile: AwsProfile): Promise<string | null> {
   const given = trimBlanks(env['AWS_CA_BUNDLE'] ?? '');
-  const path = given || (await readProfile(env)).settings?.get('ca_bundle');
+  const path = given || profile['ca_bundle'];
   if (!path) return null;
   const invalid = (reason: string): ClusterError =>
     new ClusterError(
       'ERR_BAD_ARGUMENT',
       `Cannot use "${path}" from ${given ? 'AWS_CA_BUNDLE' : "the profile's ca_bundle"}: ${reason}`,
     );
-  const bytes = await readFile(expandHome(env, path)).catch((error: NodeJS.ErrnoException) => {
-    throw invalid(`the file cannot be read (${error.code})`);
-  });
+  const bytes = await readFile(path.replace(/^~(?=\/)/, getHomeDir)).catch(
+    (error: NodeJS.ErrnoException) => {
+      throw invalid(`the file cannot be read (${error.code})`);
+    },
+  );
   // Comments between the certificates may be in any encoding.
   const text = decodeText(bytes) ?? bytes.toString('latin1');
   if (!text.includes('-----BEGIN CERTIFICATE-----'))

@@ -9,8 +9,7 @@ import {
   objectUrl,
   percentEncode,
 } from './bucket.ts';
-import type { Credentials } from './credential-values.ts';
-import type { CredentialSource } from './credentials.ts';
+import type { CredentialSource, Credentials } from './credentials.ts';
 import {
   classifyNetworkError,
   classifyResponse,
@@ -244,7 +243,7 @@ export class S3Client {
       region: this.#region,
       accessKeyId: credentials.accessKeyId,
       secretAccessKey: credentials.secretAccessKey,
-      ...(credentials.sessionToken !== undefined && { sessionToken: credentials.sessionToken }),
+      sessionToken: credentials.sessionToken,
       datetime: new Date(Date.now() + this.#serverClockAheadMs)
         .toISOString()
         .replace(/[:-]|\.\d{3}/g, ''),

@@ -1,4 +1,4 @@
-import { concatBytes, decodeUtf8, limits } from '../../base/index.ts';
+import { concatBytes } from '../../base/index.ts';
 
 export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 
@@ -19,17 +19,4 @@ export async function readResponseBody(
   const [only] = chunks;
   if (only !== undefined && chunks.length === 1) return only;
   return concatBytes(chunks);
-}
-
-/** @throws if there is no response, or it is too long */
-export async function fetchText(
-  url: string,
-  init: RequestInit,
-  send: Fetch,
-): Promise<{ readonly status: number; readonly text: string }> {
-  const response = await send(url, { redirect: 'manual', ...init });
-  return {
-    status: response.status,
-    text: decodeUtf8(await readResponseBody(response, limits.storeResponseBytesMax)),
-  };
 }

@@ -29,7 +29,7 @@ import {
 } from '../backup/index.ts';
 import type { BackupLocation } from './options.ts';
 
-type Env = Parameters<typeof openStore>[1];
+type Env = Readonly<Record<string, string | undefined>>;
 
 /** Selects a backup store, a cluster in it, and a state of that cluster. */
 export type BackupStateRequest = BackupLocation & {
@@ -78,7 +78,7 @@ export const replayBackupWrites = (
 ): Promise<number> => replayWrites({ ...deps, clock: systemClock() }, lineage, query, listener);
 
 /**
- * Opens the backup store at `url` with its encryption key. Credentials are read from `env`.
+ * Opens the backup store at `url` with its encryption key.
  *
  * @param dataDirectory  receives temporary files, by default the system's directories for them. With
  * `null`, none are written.
@@ -90,7 +90,7 @@ export async function openBackupStore(
   dataDirectory?: string | null,
 ): Promise<BackupStore> {
   const key = keyFile !== null ? readKey(keyFile) : keyText ? parseBackupSecret(keyText) : null;
-  const store = await openStore(url, env);
+  const store = await openStore(url);
   const space = isAbsolute(store.name) && { readFreeBytes: createFreeSpaceReader(store.name) };
   if (dataDirectory === null) return { store, key, ...space };
   const disk =

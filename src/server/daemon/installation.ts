@@ -7,6 +7,14 @@ import { ClusterError, errorMessage } from '../../base/index.ts';
 import { listEtcdPorts } from './etcd-ports.ts';
 import type { DaemonOptions } from './options.ts';
 
+const s3Packages = [
+  '@aws-sdk/credential-provider-node',
+  '@smithy/core/config',
+  '@smithy/fetch-http-handler',
+  'aws4fetch',
+  'undici',
+];
+
 const servesEtcd = (options: DaemonOptions): boolean => listEtcdPorts(options).length > 0;
 const usesS3 = ({ backup }: DaemonOptions): boolean => /^s3:/i.test(backup?.url ?? '');
 
@@ -15,7 +23,7 @@ export function verifyInstallation(options: DaemonOptions): void {
   verify('the package bcryptjs', () => createRequire(import.meta.url).resolve('bcryptjs'));
   const bundled = [
     ...(servesEtcd(options) ? ['@bufbuild/protobuf/wire'] : []),
-    ...(usesS3(options) ? ['aws4fetch', 'undici'] : []),
+    ...(usesS3(options) ? s3Packages : []),
   ];
   for (const name of bundled) verify(`the package ${name}`, () => accessBundledFiles(name));
   const { backup, web } = options;

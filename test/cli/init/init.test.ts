@@ -20,7 +20,7 @@ import { doozer } from '../../../src/cli/doozer.ts';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { createPrivateFiles } from '../../../src/cli/init/private-files.ts';
 import { parseUri } from '../../../src/client/connect/index.ts';
-import { s3Env } from '../../io/object-store/support/env.ts';
+import { useS3Env } from '../../io/object-store/support/env.ts';
 import { s3Server } from '../../io/object-store/support/s3-server.ts';
 import { runOfflineCommand } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
@@ -145,7 +145,8 @@ describe('doozer init', () => {
   it('keeps the files if S3 fails after its test, and prints the command that finishes @slow', async () => {
     const server = await s3Server();
     onTestFinished(server.close);
-    const [env, url] = [s3Env(server.endpoint), 's3://backups/prod'];
+    useS3Env(server.endpoint);
+    const [{ env }, url] = [process, 's3://backups/prod'];
     server.fault = ({ key, method }) =>
       method === 'PUT' && key.endsWith('doozer-backup')
         ? { status: 403, code: 'AccessDenied' }

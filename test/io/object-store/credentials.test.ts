@@ -1,17 +1,25 @@
+import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
-import { CredentialSource, findCredentials } from '../../../src/io/object-store/credentials.ts';
-import { parseIni } from '../../../src/io/object-store/shared-files.ts';
-import { type CredentialsServer, credentialsServer } from './support/credentials-server.ts';
+import { createFetch } from '../../../src/io/object-store/connection.ts';
+import { CredentialSource } from '../../../src/io/object-store/credentials.ts';
+import { readProfile } from '../../../src/io/object-store/profile.ts';
+import { findFreeAddress } from '../../support/free-addresses.ts';
+import {
+  type CredentialsServer,
+  credentialsJson,
+  credentialsServer,
+  stsResponse,
+} from './support/credentials-server.ts';
+import { useS3Env } from './support/env.ts';
 
 let home: string;
 let server: CredentialsServer;
 beforeEach(async () => {
   home = mkdtempSync(join(tmpdir(), 'doozer-aws-'));
-  mkdirSync(join(home, '.aws'));
   server = await credentialsServer();
 });
 afterEach(async () => {
@@ -20,163 +28,135 @@ afterEach(async () => {
 });
 
 /** Every credential source is either disabled or points at this test's own files and server. */
-const env = (more: Readonly<Record<string, string>> = {}) => ({
-  PATH: process.env['PATH'],
-  HOME: home,
-  AWS_EC2_METADATA_DISABLED: 'true',
-  AWS_EC2_METADATA_SERVICE_ENDPOINT: server.endpoint,
-  AWS_ENDPOINT_URL_STS: server.endpoint,
-  ...more,
-});
-const find = (more: Readonly<Record<string, string>> = {}) =>
-  findCredentials(env(more), 'eu-west-3');
-const write = (file: string, text: string | Buffer) => writeFileSync(join(home, file), text);
-const ends = '2030-01-02T03:04:05Z';
-const json = (more = {}) =>
-  JSON.stringify({
-    AccessKeyId: 'AK',
-    SecretAccessKey: 'SK',
-    Token: 'TO',
-    Expiration: ends,
+const use = (more = {}) =>
+  useS3Env('', {
+    HOME: home,
+    AWS_ACCESS_KEY_ID: '',
+    AWS_SECRET_ACCESS_KEY: '',
+    AWS_CONFIG_FILE: '~/config',
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: server.endpoint,
+    AWS_ENDPOINT_URL_STS: server.endpoint,
+    AWS_ENDPOINT_URL_SSO: server.endpoint,
     ...more,
   });
+const createSource = async (more = {}) => {
+  use(more);
+  return new CredentialSource('eu-west-3', await createFetch(process.env, {}));
+};
+const find = async (more = {}) => (await createSource(more)).get();
+const write = (file: string, text: string) => writeFileSync(join(home, file), text);
+const keys = 'aws_access_key_id = OWN\naws_secret_access_key = S\n';
 
 describe('credentials', () => {
-  test('come from the environment', async () => {
-    const given = {
-      AWS_ACCESS_KEY_ID: 'AK\n',
-      AWS_SECRET_ACCESS_KEY: ' SK',
-      AWS_SESSION_TOKEN: '',
-    };
-    expect(await find(given)).toMatchObject({
+  test('come from the environment, even if AWS_PROFILE is set, and otherwise from the profile', async () => {
+    write('config', `\ufeff[profile backup]\r\n${keys}`);
+    const given = { AWS_ACCESS_KEY_ID: 'AK\n', AWS_SECRET_ACCESS_KEY: ' SK' };
+    const profile = { AWS_PROFILE: 'backup' };
+    expect(await find({ ...given, ...profile })).toMatchObject({
       accessKeyId: 'AK',
       secretAccessKey: 'SK',
-      sessionToken: undefined,
-      expiresAtMs: null,
     });
-    await expect(find({ AWS_ACCESS_KEY_ID: 'AK' })).rejects.toThrow('incomplete S3 credentials');
+    expect(await find(profile)).toMatchObject({ accessKeyId: 'OWN' });
   });
 
-  test('come from the shared AWS files, in the formats that editors save', async () => {
+  test('come from a command, whose output no error quotes', async () => {
+    write('answer', credentialsJson({ Version: 1 }));
+    write('config', `[default]\ncredential_process = cat "${home}/answer"\n`);
+    expect(await find()).toMatchObject({ accessKeyId: 'AK' });
+    write('answer', 'hunter2');
+    await expect(find()).rejects.toThrow(/^(?!.*hunter2)cannot fetch S3 credentials/s);
+  });
+
+  test('come from an SSO login', async () => {
+    const url = 'https://sso.test/start';
     write(
-      '.aws/credentials',
-      '\ufeff# mine\r\n[ default ]\r\naws_access_key_id = "AK"\r\n  aws_secret_access_key=SK/+= ; old\r\n\r\n[backup]\naws_access_key_id=AK2\naws_secret_access_key = SK2\n',
+      'config',
+      `[default]\nsso_start_url = ${url}\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = r`,
     );
-    write('.aws/config', Buffer.from('\ufeff[profile backup]\nregion = eu-north-1\n', 'utf16le'));
-    expect(await find()).toMatchObject({ accessKeyId: 'AK', secretAccessKey: 'SK/+=' });
-    expect(await find({ AWS_PROFILE: 'backup' })).toMatchObject({ accessKeyId: 'AK2' });
-    const bucket = await resolveBucket('s3://b', env({ AWS_PROFILE: 'backup' }));
-    expect(bucket.region).toBe('eu-north-1');
-    await expect(find({ AWS_PROFILE: 'none' })).rejects.toThrow(
-      'the profile "none" in AWS_PROFILE does not exist',
-    );
-    write('elsewhere', '[default]\naws_access_key_id=AK3\naws_secret_access_key=SK3');
-    const elsewhere = { AWS_SHARED_CREDENTIALS_FILE: '~/elsewhere' };
-    expect(await find(elsewhere)).toMatchObject({ accessKeyId: 'AK3' });
-  });
-
-  test('come from a command', async () => {
-    const answer = join(home, 'an answer');
-    writeFileSync(answer, json({ Version: 1, Token: undefined, SessionToken: 'TO' }));
-    write('.aws/config', `[default]\ncredential_process = cat "${answer}"\n`);
-    expect(await find()).toMatchObject({ sessionToken: 'TO', expiresAtMs: Date.parse(ends) });
+    mkdirSync(join(home, '.aws/sso/cache'), { recursive: true });
     write(
-      '.aws/config',
-      '[default]\ncredential_process = echo SECRET; echo log in first >&2; exit 1',
+      `.aws/sso/cache/${createHash('sha1').update(url).digest('hex')}.json`,
+      '{"accessToken":"t","expiresAt":"2099-01-01T00:00:00Z"}',
     );
-    await expect(find()).rejects.toThrow(/^(?!.*SECRET).*returned no credentials: log in first$/);
-  });
-
-  test('of an SSO profile are rejected with advice to use credential_process', async () => {
-    write('.aws/config', '[profile dev]\nsso_session = x\n[sso-session x]\nsso_region = y\n');
-    await expect(find({ AWS_PROFILE: 'dev' })).rejects.toThrow(
-      'aws configure export-credentials --profile dev --format process',
-    );
-  });
-
-  test('come from a web identity', async () => {
-    write('token', 'a.web.token\n');
-    server.answers.set('POST /', {
-      body: `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
-        <Credentials><AccessKeyId>AK</AccessKeyId><SecretAccessKey>S&amp;K</SecretAccessKey><SessionToken>TO</SessionToken><Expiration>${ends}</Expiration></Credentials>
-        </AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
-    });
-    const given = {
-      AWS_WEB_IDENTITY_TOKEN_FILE: join(home, 'token'),
-      AWS_ROLE_ARN: 'arn:aws:iam::1:role/backup',
+    const roleCredentials = {
+      accessKeyId: 'SSO',
+      secretAccessKey: 'S',
+      sessionToken: 'T',
+      expiration: 4e12,
     };
-    expect(await find(given)).toMatchObject({
-      secretAccessKey: 'S&K',
-      expiresAtMs: Date.parse(ends),
+    server.answers.set('GET /federation/credentials?account_id=1&role_name=r', {
+      body: JSON.stringify({ roleCredentials }),
     });
-    expect(Object.fromEntries(new URLSearchParams(server.asked[0]?.body))).toMatchObject({
-      Action: 'AssumeRoleWithWebIdentity',
-      RoleArn: given.AWS_ROLE_ARN,
-      WebIdentityToken: 'a.web.token',
-    });
+    expect(await find()).toMatchObject({ accessKeyId: 'SSO' });
+  });
+
+  test('come from a web identity, whose token no error quotes', async () => {
+    write('token', 'a.web.token');
+    server.answers.set('POST /', stsResponse('AssumeRoleWithWebIdentity', 'WEB'));
+    const given = { AWS_WEB_IDENTITY_TOKEN_FILE: join(home, 'token'), AWS_ROLE_ARN: 'arn:r' };
+    expect(await find(given)).toMatchObject({ accessKeyId: 'WEB' });
     const pasted = { ...given, AWS_WEB_IDENTITY_TOKEN_FILE: 'opensesame' };
-    await expect(find(pasted)).rejects.toThrow(/^(?!.*opensesame).*cannot read the token/);
-    const refusal =
-      '<ErrorResponse><Error><Code>ExpiredTokenException</Code></Error></ErrorResponse>';
-    server.answers.set('POST /', { status: 400, body: refusal });
-    await expect(find(given)).rejects.toMatchObject({ code: 'ERR_STORE_REFUSED' });
-    server.answers.set('POST /', { status: 500, body: '' });
-    await expect(find(given)).rejects.toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
+    await expect(find(pasted)).rejects.toThrow(/^(?!.*opensesame).*ENOENT/);
   });
 
-  test('come from the container endpoint, which receives the authorization token', async () => {
-    server.answers.set('GET /role', { body: json() });
-    write('token', 'first\n');
-    const given = {
-      AWS_CONTAINER_CREDENTIALS_FULL_URI: `${server.endpoint}/role`,
-      AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: join(home, 'token'),
-    };
+  test('come from the container endpoint', async () => {
+    server.answers.set('GET /role', { body: credentialsJson() });
+    const given = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${server.endpoint}/role` };
     expect(await find(given)).toMatchObject({ accessKeyId: 'AK', sessionToken: 'TO' });
-    expect(server.asked[0]?.headers.authorization).toBe('first');
   });
 
-  test('come from instance metadata, requested with a session token', async () => {
-    const roles = '/latest/meta-data/iam/security-credentials/';
-    server.answers.set('PUT /latest/api/token', { body: 'a token' });
-    server.answers.set(`GET ${roles}`, { body: 'backup\n' });
-    server.answers.set(`GET ${roles}backup`, { body: json({ Code: 'Success' }) });
-    expect(await find({ AWS_EC2_METADATA_DISABLED: 'false' })).toMatchObject({ accessKeyId: 'AK' });
-    expect(server.asked.slice(1).map(({ headers }) => headers['x-aws-ec2-metadata-token'])).toEqual(
-      ['a token', 'a token'],
-    );
-    server.asked.length = 0;
-    await expect(find()).rejects.toThrow('no S3 credentials found');
+  test('come from instance metadata once it responds, unless it is disabled', async () => {
+    await expect(find()).rejects.toThrow('set AWS_ACCESS_KEY_ID');
     expect(server.asked).toEqual([]);
+    const source = await createSource({ AWS_EC2_METADATA_DISABLED: 'false' });
+    await expect(source.get()).rejects.toThrow('cannot fetch S3 credentials');
+    const roles = '/latest/meta-data/iam/security-credentials/';
+    server.answers.set('PUT /latest/api/token', { body: 't' });
+    server.answers.set(`GET ${roles}`, { body: 'backup\n' });
+    server.answers.set(`GET ${roles}backup`, { body: credentialsJson() });
+    expect(await source.get()).toMatchObject({ accessKeyId: 'AK' });
+  });
+});
+
+describe('a profile with a role', () => {
+  beforeEach(() =>
+    write('config', `[default]\nrole_arn = r\nsource_profile = base\n[profile base]\n${keys}`),
+  );
+
+  test('assumes it once, and once more for all callers whom the store rejects', async () => {
+    server.answers.set('POST /', stsResponse('AssumeRole', 'ROLE'));
+    const source = await createSource();
+    const [first] = await Promise.all([source.get(), source.get()]);
+    expect(first).toMatchObject({ accessKeyId: 'ROLE', sessionToken: 'TO' });
+    await source.get();
+    expect(server.asked).toHaveLength(1);
+    expect(server.asked[0].headers.authorization).toMatch(/=OWN\/\d+\/eu-west-3\/sts\//);
+    await Promise.all([source.renewAfterRejection(first), source.renewAfterRejection(first)]);
+    expect(server.asked).toHaveLength(2);
   });
 
-  test('are renewed before they expire, once for all concurrent callers', async () => {
-    let given = 0;
-    const inMs = [60_000, 3_600_000];
-    const source = new CredentialSource(async () => {
-      const expiresAtMs = Date.now() + (inMs[given++] ?? 0);
-      const secretAccessKey = `SK${given}`;
-      return {
-        accessKeyId: 'AK',
-        secretAccessKey,
-        sessionToken: undefined,
-        expiresAtMs,
-        source: 'x',
-      };
+  test.each([
+    [403, 'AccessDenied', 'ERR_STORE_REFUSED'],
+    [400, 'Throttling', 'ERR_STORE_UNREACHABLE'],
+    [500, 'InternalFailure', 'ERR_STORE_UNREACHABLE'],
+  ])('fails if STS responds with %i %s', async (status, name, code) => {
+    const body = `<ErrorResponse><Error><Code>${name}</Code></Error></ErrorResponse>`;
+    server.answers.set('POST /', { status, body });
+    await expect(find()).rejects.toMatchObject({ code, message: expect.stringContaining(name) });
+  });
+
+  test('fails transiently if STS is unreachable', async () => {
+    const address = await findFreeAddress();
+    await expect(find({ AWS_ENDPOINT_URL_STS: `http://${address}` })).rejects.toMatchObject({
+      code: 'ERR_STORE_UNREACHABLE',
     });
-    const [first] = await Promise.all([source.get(), source.get()]);
-    expect(given).toBe(1);
-    // The store reports that they have already expired.
-    expect(
-      await Promise.all([source.renewAfterRejection(first!), source.renewAfterRejection(first!)]),
-    ).toEqual([true, true]);
-    expect((await source.get()).secretAccessKey).toBe('SK2');
-    expect(given).toBe(2);
   });
 });
 
 describe('the S3 endpoint', () => {
   const url = async (name: string, more = {}) => {
-    const bucket = await resolveBucket(name, env(more));
+    use(more);
+    const bucket = resolveBucket(name, process.env, await readProfile());
     return objectUrl(bucket, bucket.region, `${bucket.prefix}a=b`).href;
   };
 
@@ -195,98 +175,9 @@ describe('the S3 endpoint', () => {
 
   test('can be set in a profile', async () => {
     write(
-      '.aws/config',
+      'config',
       '[default]\nendpoint_url = http://all\nservices = mine\ns3 =\n  max_queue_size = 1\n[services mine]\ns3 =\n  endpoint_url = http://s3\n',
     );
     expect(await url('s3://b')).toBe('http://s3/b/a%3Db');
-    expect(parseIni('[a]\ns3 =\n  region = x\nregion = y\n').get('a')).toEqual(
-      new Map([
-        ['s3.region', 'x'],
-        ['region', 'y'],
-      ]),
-    );
-  });
-});
-
-describe('a profile with a role', () => {
-  const own = 'aws_access_key_id = OWN\naws_secret_access_key = S\n';
-  const base = '[profile base]\naws_access_key_id = BASE\naws_secret_access_key = S\n';
-  beforeEach(() => {
-    server.answers.set('POST /', {
-      body: `<R><AccessKeyId>ROLE</AccessKeyId><SecretAccessKey>S</SecretAccessKey><SessionToken>TO</SessionToken><Expiration>${ends}</Expiration></R>`,
-    });
-  });
-  /** Returns the signing key and the role of each call to STS. */
-  const calls = () =>
-    server.asked.map(({ headers, body }) => {
-      const key = /Credential=(\w+)\/\d+\/eu-west-3\/sts\//.exec(headers.authorization)?.[1];
-      return `${key} ${new URLSearchParams(body).get('RoleArn')}`;
-    });
-
-  test.each([
-    ['its own keys', own, ['OWN r']],
-    ['itself as the source', `${own}source_profile = default\n`, ['OWN r']],
-    ['a source profile, despite its own keys', `${own}source_profile = base\n${base}`, ['BASE r']],
-    [
-      'the keys of a source that has a role too',
-      `source_profile = base\n${base}role_arn = x\n`,
-      ['BASE r'],
-    ],
-    [
-      'a chain',
-      `source_profile = mid\n[profile mid]\nrole_arn = m\nsource_profile = base\n${base}`,
-      ['BASE m', 'ROLE r'],
-    ],
-  ])('assumes the role with %s', async (_, text, expected) => {
-    write('.aws/config', `[default]\nrole_arn = r\n${text}`);
-    expect(await find()).toMatchObject({
-      accessKeyId: 'ROLE',
-      sessionToken: 'TO',
-      expiresAtMs: Date.parse(ends),
-    });
-    expect(calls()).toEqual(expected);
-  });
-
-  test('is ignored if the environment has keys, unless the profile uses those keys to assume its role', async () => {
-    const given = { AWS_ACCESS_KEY_ID: 'ENV', AWS_SECRET_ACCESS_KEY: 'S' };
-    write('.aws/config', `[default]\nrole_arn = r\n${own}`);
-    expect(await find(given)).toMatchObject({ accessKeyId: 'ENV' });
-    write('.aws/config', '[default]\nrole_arn = r\ncredential_source = Environment');
-    expect(await find(given)).toMatchObject({ accessKeyId: 'ROLE' });
-    expect(calls()).toEqual(['ENV r']);
-  });
-
-  test('passes its options to STS, and does not fall back to its own keys if STS rejects the request', async () => {
-    write(
-      '.aws/config',
-      `[default]\nrole_arn = r\n${own}external_id = a&b\nduration_seconds = 900\nrole_session_name = me`,
-    );
-    server.answers.set('POST /', { status: 403, body: '<E><Code>AccessDenied</Code></E>' });
-    await expect(find()).rejects.toThrow('the role r: the provider refused with AccessDenied');
-    expect(Object.fromEntries(new URLSearchParams(server.asked[0].body))).toMatchObject({
-      Action: 'AssumeRole',
-      ExternalId: 'a&b',
-      DurationSeconds: '900',
-      RoleSessionName: 'me',
-    });
-  });
-
-  test.each([
-    ['', 'no credentials with which to assume r'],
-    ['source_profile = none', '"none" of the profile "default" does not exist'],
-    [
-      'source_profile = b\n[profile b]\nrole_arn = x\nsource_profile = default',
-      'loop: default, b, default',
-    ],
-    [
-      'source_profile = b\ncredential_source = Environment',
-      'both source_profile and credential_source',
-    ],
-    ['credential_source = Ec2', 'use Environment, EcsContainer or Ec2InstanceMetadata'],
-    [`${own}mfa_serial = x`, 'needs an MFA code'],
-  ])('is rejected with %j', async (text, message) => {
-    write('.aws/config', `[default]\nrole_arn = r\n${text}`);
-    await expect(find()).rejects.toThrow(message);
-    expect(server.asked).toEqual([]);
   });
 });

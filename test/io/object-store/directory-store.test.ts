@@ -34,11 +34,11 @@ function createDirectory(): string {
 }
 
 describe('the directory store', () => {
-  describeStore(() => openStore(createDirectory(), {}));
+  describeStore(() => openStore(createDirectory()));
 
   test('opens from a path or a file URL', async () => {
     const directory = createDirectory();
-    await (await openStore(directory, {})).create('a', utf8('x'));
+    await (await openStore(directory)).create('a', utf8('x'));
     const url = pathToFileURL(directory).href;
     for (const name of [
       relative(process.cwd(), directory),
@@ -46,7 +46,7 @@ describe('the directory store', () => {
       url,
       url.replace('file:', 'FILE:'),
     ]) {
-      const store = await openStore(name, {});
+      const store = await openStore(name);
       expect(store.name).toBe(directory);
       expect(await listNames(store)).toEqual(['a']);
     }
@@ -55,13 +55,13 @@ describe('the directory store', () => {
   test.each(['', 'http://host/x', 'gs://bucket', 'file://host/path'])(
     'rejects the URL "%s"',
     async (name) => {
-      await expect(openStore(name, {})).rejects.toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
+      await expect(openStore(name)).rejects.toMatchObject({ code: 'ERR_BAD_ARGUMENT' });
     },
   );
 
   test('never creates its root directory, which may be on an unmounted volume', async () => {
     const directory = join(createDirectory(), 'mnt');
-    const store = await openStore(directory, {});
+    const store = await openStore(directory);
     const refusal = {
       code: 'ERR_STORE_REFUSED',
       message: expect.stringContaining('does not exist'),
@@ -77,7 +77,7 @@ describe('the directory store', () => {
 
   test('ignores unrelated files, and removes temporary files older than a day', async () => {
     const directory = createDirectory();
-    const store = await openStore(directory, {});
+    const store = await openStore(directory);
     await store.create('a/b', utf8('x'));
     mkdirSync(join(directory, 'lost+found'));
     const [old, young] = ['.draft-old', '.draft-young'].map((name) => join(directory, 'a', name));
@@ -91,7 +91,7 @@ describe('the directory store', () => {
 
   test('leaves no empty directories or temporary files', async () => {
     const directory = createDirectory();
-    const store = await openStore(directory, {});
+    const store = await openStore(directory);
     await store.create('a/b/c', utf8('x'));
     await store.createIfAbsent('a/b/c', utf8('y'));
     expect(readdirSync(join(directory, 'a', 'b'))).toEqual(['c']);

@@ -3,12 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { findCredentials } from '../../../src/io/object-store/credentials.ts';
+import { createFetch } from '../../../src/io/object-store/connection.ts';
+import { CredentialSource } from '../../../src/io/object-store/credentials.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
-import { openBucket } from '../../../src/io/object-store/open.ts';
+import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
 import { describeStore, listNames } from '../../contracts/store.contract.ts';
 import { hasPrograms } from '../../support/programs.ts';
-import { s3Env } from './support/env.ts';
+import { useS3Env } from './support/env.ts';
 import { type Minio, minioKeys, startMinio } from './support/minio.ts';
 
 describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
@@ -19,14 +20,16 @@ describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
   });
   afterAll(() => server?.stop());
 
-  const open = (secret = minioKeys.secretAccessKey, url = `s3://backups/é +%/${++opened}`) =>
-    openStore(url, s3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: secret }));
+  const open = (secret = minioKeys.secretAccessKey, url = `s3://backups/é +%/${++opened}`) => {
+    useS3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: secret });
+    return openStore(url);
+  };
 
   describeStore(() => open());
 
   test('paginates listings', async () => {
-    const env = s3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: minioKeys.secretAccessKey });
-    const store = await openBucket('s3://backups/pages', env, 10_000, 3);
+    useS3Env(server.endpoint, { AWS_SECRET_ACCESS_KEY: minioKeys.secretAccessKey });
+    const store = await openBucket('s3://backups/pages', 10_000, 3);
     const names = Array.from({ length: 10 }, (_, i) => `${i % 2}/${i}`).sort();
     for (const name of names) await store.create(name, utf8('x'));
     expect(await listNames(store)).toEqual(names);
@@ -39,15 +42,16 @@ describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
     onTestFinished(() => rmSync(home, { recursive: true }));
     writeFileSync(
       join(home, 'config'),
-      `[default]\nrole_arn = arn:aws:iam::1:role/backup\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}`,
+      `[default]\nrole_arn = arn:aws:iam::1:role/backup\nsource_profile = base\n[profile base]\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}`,
     );
-    const env = s3Env(server.endpoint, {
+    useS3Env(server.endpoint, {
       AWS_CONFIG_FILE: join(home, 'config'),
       AWS_ACCESS_KEY_ID: '',
       AWS_SECRET_ACCESS_KEY: '',
     });
-    expect((await findCredentials(env, 'us-east-1')).sessionToken).toBeDefined();
-    await verifyStore(await openStore('s3://backups/role', env));
+    const source = new CredentialSource('us-east-1', await createFetch({}, {}));
+    expect((await source.get()).sessionToken).not.toBe('');
+    await verifyStore(await openStore('s3://backups/role'));
   });
 
   test('rejects a wrong secret and a missing bucket', async () => {

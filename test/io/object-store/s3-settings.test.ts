@@ -6,11 +6,12 @@ import { utf8 } from '../../../src/base/index.ts';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
 import { proxyFor } from '../../../src/io/object-store/connection.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
+import { readProfile } from '../../../src/io/object-store/profile.ts';
 import { redirectTarget } from '../../../src/io/object-store/s3-client.ts';
 import { listNames } from '../../contracts/store.contract.ts';
 import { pemFile } from '../../support/certificates.ts';
-import { credentialsServer } from './support/credentials-server.ts';
-import { s3Env } from './support/env.ts';
+import { credentialsJson, credentialsServer, stsResponse } from './support/credentials-server.ts';
+import { useS3Env } from './support/env.ts';
 import { forwardProxy, tlsFront } from './support/network.ts';
 import { type S3Server, s3Server } from './support/s3-server.ts';
 
@@ -25,8 +26,10 @@ afterEach(async () => {
   await server.close();
 });
 
-const open = (more = {}, endpoint = server.endpoint) =>
-  openStore('s3://backups/é +', s3Env(endpoint, more));
+const open = (more = {}, endpoint = server.endpoint) => {
+  useS3Env(endpoint, more);
+  return openStore('s3://backups/é +');
+};
 const file = (name: string, content: string | Buffer) => {
   writeFileSync(join(directory, name), content);
   return join(directory, name);
@@ -59,8 +62,9 @@ describe('addressing style', () => {
     ['auto', '', 'Old_Name', 'https://s3.r.amazonaws.com/Old_Name/k'],
     ['path', '', 'b', 'https://s3.r.amazonaws.com/b/k'],
   ])('%s at "%s" for the bucket %s gives the URL %s', async (style, endpoint, name, expected) => {
-    const env = s3Env(endpoint, config(`s3 =\n  addressing_style = ${style}\n`));
-    expect(objectUrl(await resolveBucket(`s3://${name}`, env), 'r', 'k').href).toBe(expected);
+    useS3Env(endpoint, config(`s3 =\n  addressing_style = ${style}\n`));
+    const bucket = resolveBucket(`s3://${name}`, process.env, await readProfile());
+    expect(objectUrl(bucket, 'r', 'k').href).toBe(expected);
   });
 
   test('rejects an unknown style', async () => {
@@ -129,10 +133,8 @@ describe('proxy', () => {
     const roles = 'GET /latest/meta-data/iam/security-credentials/';
     provider.answers.set('PUT /latest/api/token', { body: 't' });
     provider.answers.set(roles, { body: 'role' });
-    provider.answers.set(`${roles}role`, { body: '{"AccessKeyId":"BASE","SecretAccessKey":"S"}' });
-    provider.answers.set('POST /', {
-      body: '<R><AccessKeyId>AKTEST</AccessKeyId><SecretAccessKey>S</SecretAccessKey></R>',
-    });
+    provider.answers.set(`${roles}role`, { body: credentialsJson() });
+    provider.answers.set('POST /', stsResponse('AssumeRole', 'AKTEST'));
     const sts = await tlsFront(provider.endpoint);
     const { address, seen } = await forwardProxy();
     const store = await open({

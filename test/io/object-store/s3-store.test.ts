@@ -4,9 +4,9 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ClusterError, utf8 } from '../../../src/base/index.ts';
 import { openStore, supportsExclusiveClaims } from '../../../src/io/object-store/index.ts';
-import { openBucket } from '../../../src/io/object-store/open.ts';
+import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
 import { describeStore, listNames } from '../../contracts/store.contract.ts';
-import { s3Env } from './support/env.ts';
+import { useS3Env } from './support/env.ts';
 import { type S3Request, type S3Server, s3Server } from './support/s3-server.ts';
 
 let server: S3Server;
@@ -15,8 +15,10 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-const open = (more = {}, url = 's3://backups/some/where') =>
-  openStore(url, s3Env(server.endpoint, more));
+const open = (more = {}, url = 's3://backups/some/where') => {
+  useS3Env(server.endpoint, more);
+  return openStore(url);
+};
 
 /** Injects `fault` into the first `times` requests with this method. */
 function failFirst(times: number, method: string, fault: ReturnType<S3Server['fault']>): void {
@@ -40,7 +42,8 @@ describe('S3', () => {
   describeStore(() => open());
 
   test('paginates listings with keys that need encoding', async () => {
-    const store = await openBucket('s3://backups/a b+c/é&%20/', s3Env(server.endpoint), 10_000, 3);
+    useS3Env(server.endpoint);
+    const store = await openBucket('s3://backups/a b+c/é&%20/', 10_000, 3);
     const names = Array.from({ length: 10 }, (_, i) => `x/${i}`);
     for (const name of names) await store.create(name, utf8(name));
     server.objects.set('a b+c/é&%20/', { bytes: Buffer.alloc(0), storedMs: 0 });
@@ -134,7 +137,7 @@ describe('S3', () => {
     await store.create('a', utf8('x'));
     server.accessKeys = ['AKNEW'];
     expect((await expectFailure(store.create('b', utf8('x')))).message).toContain(
-      'profile "default"',
+      'CREDENTIALS_PROFILE',
     );
     write('AKNEW');
     await store.create('b', utf8('x'));
@@ -149,7 +152,8 @@ describe('S3', () => {
   });
 
   test('times out a request that hangs', async () => {
-    const store = await openBucket('s3://backups', s3Env(server.endpoint), 50);
+    useS3Env(server.endpoint);
+    const store = await openBucket('s3://backups', 50);
     server.fault = () => 'stall';
     const error = await expectFailure(store.read('a'));
     expect(error.code).toBe('ERR_STORE_UNREACHABLE');
@@ -161,7 +165,7 @@ describe('S3', () => {
     [{ status: 404, code: 'NoSuchBucket' }, /create it/],
     [{ status: 403, code: 'InvalidObjectState' }, /"some\/where\/a" in .* cold storage/],
     [{ status: 403, code: 'QuotaExceeded' }, /store is full/],
-    [{ status: 400, code: 'ExpiredToken' }, /expired: .* \(from AWS_ACCESS_KEY_ID/],
+    [{ status: 400, code: 'ExpiredToken' }, /expired: .* \(from CREDENTIALS_ENV_VARS/],
     [{ status: 403, code: 'SignatureDoesNotMatch' }, /secret key/],
     [{ status: 400, code: 'SomeRegion', more: '<Region>example.com/</Region>' }, /SomeRegion/],
     [{ status: 400, code: 'SomethingNew' }, /SomethingNew, "It says SomethingNew"/],
@@ -217,7 +221,7 @@ describe('a bucket URL', () => {
     's3://bucket/x?secret=SECRET',
     's3://bucket/a/../b',
   ])('is invalid: "%s"', async (url) => {
-    const error = await expectFailure(openStore(url, s3Env('http://127.0.0.1:9')));
+    const error = await expectFailure(open({}, url));
     expect(error.code).toBe('ERR_BAD_ARGUMENT');
     expect(error.message).not.toContain('SECRET');
   });

@@ -4,10 +4,10 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { openBucket } from '../../../src/io/object-store/open.ts';
+import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
 import { ProgressWatchdog, uploadOptions } from '../../../src/io/object-store/s3-transfer.ts';
 import { until } from '../../support/until.ts';
-import { s3Env } from './support/env.ts';
+import { useS3Env } from './support/env.ts';
 
 const idleMs = 700;
 const recordProgress = vi.spyOn(ProgressWatchdog.prototype, 'recordProgress');
@@ -25,7 +25,8 @@ async function storeServedBy(
     server.closeAllConnections();
   });
   const { port } = server.address() as AddressInfo;
-  return openBucket('s3://backups', s3Env(`http://127.0.0.1:${port}`), idleMs);
+  useS3Env(`http://127.0.0.1:${port}`);
+  return openBucket('s3://backups', idleMs);
 }
 
 /** Writes the status and headers of the response to a GET, and returns the matching body. */

@@ -23,7 +23,7 @@ it('decompresses into one buffer, and no more than the limit', () => {
 it('encrypts only intact unencrypted objects', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'doozer-encrypt-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const store = await openStore(directory, {});
+  const store = await openStore(directory);
   await store.create('plain', seal('plain', body, null));
   await store.create('moved', seal('plain', body, null));
   const outcomes = [];

@@ -82,7 +82,7 @@ test('a new epoch keeps the keys, jumps the revision and compacts there @slow', 
 test('a restore jumps beyond the last etcd revision in the backup, even to a point before the API was enabled @slow', async () => {
   const url = nodes.data('store');
   mkdirSync(url);
-  await initStore({ store: await openStore(url, {}), key: null }, true);
+  await initStore({ store: await openStore(url), key: null }, true);
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
   const program = join(import.meta.dirname, '../../../bin/doozerd.js');
   const backup = { url, keyFile: null, everyMs: 100, keep, program };

@@ -68,7 +68,15 @@ test('the check covers every package that the bundle of doozerd can load after t
   const required = [...bundle.matchAll(/require\d*(?:\.resolve)?\("([^"]+)"\)/g)]
     .map(([, name]) => name)
     .filter((name) => !isBuiltin(name));
-  const checked = ['@bufbuild/protobuf/wire', 'bcryptjs', 'aws4fetch', 'undici'];
+  const checked = [
+    '@bufbuild/protobuf/wire',
+    'bcryptjs',
+    'aws4fetch',
+    'undici',
+    '@aws-sdk/credential-provider-node',
+    '@smithy/core/config',
+    '@smithy/fetch-http-handler',
+  ];
   const toRequired = (name) => (packageFiles.has(name) ? `./${packageFiles.get(name)}` : name);
   expect(new Set(required)).toEqual(
     new Set([...checked, ...optional, ...usedBeforeStart, ...unused].map(toRequired)),

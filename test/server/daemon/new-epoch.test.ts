@@ -211,7 +211,7 @@ test('two survivors that use the same backup store start different epochs @slow'
   await stopAll(await nodes.voters(2));
   const directory = nodes.data('the store');
   mkdirSync(directory);
-  await initStore({ store: await openStore(directory, {}), key: null }, true);
+  await initStore({ store: await openStore(directory), key: null }, true);
   const dryRun = await newEpoch('--backup', directory, nodes.data('0'));
   const command = `doozerd new-epoch --yes --backup '${directory}' ${nodes.data('0')}`;
   expect(dryRun.output).toContain(`no epoch was started; run "${command}" to start it`);
@@ -230,7 +230,7 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
   await stopAll([node!]);
   const directory = nodes.data('the store');
   mkdirSync(directory);
-  const backupStore = { store: await openStore(directory, {}), key: null };
+  const backupStore = { store: await openStore(directory), key: null };
   await initStore(backupStore, true);
   const fakeCluster = new FakeLogCluster(new FakeClock());
   for (let i = 0; i < 200; i++) fakeCluster.set('/a', `${i}`);

@@ -65,7 +65,7 @@ describe.runIf(process.geteuid?.() === 0)('the directories of a service', () => 
     const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
     const backup = { url: store, keyFile: null, everyMs: 100, keep, program };
     const node = await nodes.start('state/data', { backup });
-    const backupStore = { store: await openStore(store, {}), key: null };
+    const backupStore = { store: await openStore(store), key: null };
     const client = await nodes.client(node);
     await until(async () => (await client.admin.health()).backup.newestMs !== null, 'a first copy');
     await until(async () => (await findCluster(backupStore, null)) !== null, 'the cluster');

@@ -1,12 +1,11 @@
 // Local and stored files: AWS profiles, the gateway's table, and the file lists of `doozer run -keep`.
 import { crc32 } from 'node:zlib';
-import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
+import { ensure, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
-import { encodeText, mutateText, textGenerator, valueMutator } from '../mutate.mjs';
+import { encodeText, mutateText, valueMutator } from '../mutate.mjs';
 
 const { parseTable, formatTable } = await load('agent/gateway/table-format');
 const { decodeManifest, encodeManifest } = await load('agent/supervisor/keep/save-list');
-const { parseIni } = await load('io/object-store/shared-files');
 
 const jsonWords = [...'{}[]",:', 'null', '[]', '{}', '{"toString":1}', '-1', '"x"', '../'];
 
@@ -54,22 +53,6 @@ const list = await encodeManifest({
 });
 
 export const parsers = [
-  {
-    name: 'aws profile',
-    generate: textGenerator(
-      [
-        '[default]\nregion = eu-west-1 # comment\naws_access_key_id="id"\n',
-        '; note\n[profile "a b"]\ncredential_process = "/bin/x" y\n[services s]\ns3 =\n  endpoint_url = http://s3\n',
-      ],
-      [...'[]=#;"\' \n', '\n  ', 'profile '],
-    ),
-    run(text) {
-      const sections = parseIni(text);
-      const saved = text.replaceAll(/\r\n|\r|\n/g, ' \r\n');
-      ensureEqual(parseIni(saved), sections, 'CRLF and trailing spaces must not change the result');
-      return sections.size > 0;
-    },
-  },
   {
     name: 'gateway table',
     generate(random) {

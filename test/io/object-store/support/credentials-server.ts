@@ -39,3 +39,18 @@ export async function credentialsServer(): Promise<CredentialsServer> {
       }),
   };
 }
+
+const expiration = '2099-01-02T03:04:05Z';
+
+export const credentialsJson = (more = {}): string =>
+  JSON.stringify({
+    AccessKeyId: 'AK',
+    SecretAccessKey: 'SK',
+    Token: 'TO',
+    Expiration: expiration,
+    ...more,
+  });
+
+export const stsResponse = (action: string, key: string): MockResponse => ({
+  body: `<${action}Response><${action}Result><Credentials><AccessKeyId>${key}</AccessKeyId><SecretAccessKey>S</SecretAccessKey><SessionToken>TO</SessionToken><Expiration>${expiration}</Expiration></Credentials></${action}Result></${action}Response>`,
+});

@@ -19,7 +19,7 @@ afterEach(() => nodes.end());
 test('K2: keys issued through a follower and a replica while the store is unreachable are not issued again', async () => {
   const url = nodes.data('store');
   mkdirSync(url);
-  await initStore({ store: await openStore(url, {}), key: null }, true);
+  await initStore({ store: await openStore(url), key: null }, true);
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
   const program = join(import.meta.dirname, '../../../../bin/doozerd.js');
   const backup = { url, keyFile: null, everyMs: 100, keep, program };

@@ -35,7 +35,7 @@ const dayMs = 86_400_000;
 async function createStore(name) {
   const folder = nodes.data(name);
   mkdirSync(folder);
-  const backupStore = { store: await openStore(folder, {}), key: null };
+  const backupStore = { store: await openStore(folder), key: null };
   await initStore(backupStore, true);
   const backup = {
     url: folder,

@@ -124,7 +124,7 @@ test('tightening follows no link, and ignores a mode that it cannot change', asy
 
 test('the objects of a backup or of saves in a directory are private', async () => {
   const { folder } = createNodes();
-  const store = await openStore(folder, {});
+  const store = await openStore(folder);
   await store.create('cluster/log/1', Buffer.from('a'));
   await store.createIfAbsent('cluster/claim', Buffer.from('a'));
   expect(listShared(folder)).toEqual([]);

@@ -116,7 +116,7 @@ export class DamagedCluster {
 
 async function createBackup(url) {
   mkdirSync(url);
-  await initStore({ store: await openStore(url, {}), key: null }, true);
+  await initStore({ store: await openStore(url), key: null }, true);
   const program = join(import.meta.dirname, '../../../../bin/doozerd.js');
   return { url, keyFile: null, everyMs: 100, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
 }

@@ -49,7 +49,7 @@ it('admits a late seed without a secret while a slot is empty', async () => {
 
 it('restores users and the enabled state from a backup', async () => {
   const url = createDirectory();
-  const store = { store: await openStore(url, {}), key: null, clock: systemClock() };
+  const store = { store: await openStore(url), key: null, clock: systemClock() };
   await initStore(store, true);
   const program = join(import.meta.dirname, '../../../../../bin/doozerd.js');
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
