@@ -54,7 +54,8 @@ function renderAuthor(by: HistoryEntry['by']) {
 
 const renderGapNotice = (revision: number) => (
   <li key="gaps" class="gaps dim">
-    Up to revision {formatNumber(revision)}, the history omits counters and files with a lease.
+    Up to revision {formatNumber(revision)}, the history omits counters, files with a lease, and
+    most versions of busy files.
   </li>
 );
 

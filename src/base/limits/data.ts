@@ -146,8 +146,10 @@ export const dataLimits = {
    */
   historyBusyDivisor: 128,
   historyBusySeconds: 3600,
-  /** The busy files whose gaps the history records. With more, it starts after the oldest gap. */
-  historyBusyFilesMax: 1024,
+  /** While space is short, so is a file with this many versions, each within `historyBusySeconds` of the last. */
+  historyBusyVersionsMin: 8,
+  /** The gaps of busy files take up to this fraction of the size limit. With more, the history starts after the oldest. */
+  historyBusyGapsDivisor: 16,
   /** The average rate at which a node saves its events. A save that would exceed it is postponed. */
   historySaveBytesPerSecond: mib,
   /** The scan steps for one page of the history. The page then ends early, and may be empty. */

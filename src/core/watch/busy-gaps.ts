@@ -13,13 +13,17 @@ export type BusyGap = { readonly path: Path; readonly first: number; readonly la
 
 type GrowingGap = { readonly path: Path; first: number; last: number; markedId: string | null };
 
+/** Estimated memory per gap besides its path. */
+const gapBytes = 128;
+
 /** One gap for each file, in the order in which they last grew. */
 export class BusyGaps {
   readonly #gapByPath = new Map<Path, GrowingGap>();
   #latest: GrowingGap | null = null;
+  #bytes = 0;
 
-  get size(): number {
-    return this.#gapByPath.size;
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** The gaps go on growing. */
@@ -49,18 +53,23 @@ export class BusyGaps {
     };
   }
 
-  /** Removes the gap that has not grown for longest, and returns its last revision. */
-  shift(): number {
-    const [gap] = this.#gapByPath.values();
-    if (gap === this.#latest) this.#latest = null;
-    if (gap !== undefined) this.#gapByPath.delete(gap.path);
-    return gap?.last ?? 0;
+  /** Removes the gaps that have not grown for longest until `bytesMax` remain. Returns the last revision in them. */
+  trimTo(bytesMax: number): number {
+    let last = 0;
+    for (const gap of this.#gapByPath.values()) {
+      if (this.#bytes <= bytesMax) break;
+      this.#gapByPath.delete(gap.path);
+      this.#bytes -= gapBytes + gap.path.length;
+      last = Math.max(last, gap.last);
+    }
+    this.#latest = null;
+    return last;
   }
 
   #touch(path: Path): GrowingGap {
     if (this.#latest?.path === path) return this.#latest;
     const gap = this.#gapByPath.get(path) ?? { path, first: Infinity, last: 0, markedId: null };
-    this.#gapByPath.delete(path);
+    if (!this.#gapByPath.delete(path)) this.#bytes += gapBytes + path.length;
     this.#gapByPath.set(path, gap);
     this.#latest = gap;
     return gap;

@@ -10,33 +10,48 @@ import type { PastEvents } from './past-events.ts';
 const states = { first: 0, later: 1, surplus: 2, droppable: 3 } as const;
 const stateCount = 4;
 
-/** After this many recent versions, even the latest one is surplus if it alone makes its file busy. */
-const largeVersionsMin = 8;
 /** Keeps the encoded weights small integers. */
 const weightMax = 2 ** 28 - 1;
 
 type OpenEntry = { readonly firstRevision: number; neededCount: number };
 
+export type BusyVersionsDeps = {
+  /** The size limit of the events. */
+  readonly bytesMax: number;
+  /** Returns the size of the retained events that are neither routine nor droppable. */
+  readonly getNotableBytes: () => number;
+  readonly onDroppable: (revision: number) => void;
+};
+
+/** Notable events may fill half of the space. Above this share, every long series makes its file busy. */
+const crowdedShare = 1 / 4;
+/** Above this share, a busy file also gives up the first event of its series. */
+const overcrowdedShare = 3 / 8;
+
 /**
- * Gives each contiguous event a weight: its size, plus the weight of the file's previous event, which
- * fades with time. That needs no table of paths. An event whose weight reaches `busyBytesMin` is surplus
- * once the file is written again, unless the file has only those two events.
+ * Links the events of each file into series, which end when the file rests for `historyBusySeconds`. Each
+ * event has a weight: its size, plus the weight of the previous one, which fades with time. That needs no
+ * table of paths. A file is busy for the rest of a series that becomes heavy, or long while space is short.
+ * Its events are then surplus once they are replaced, except for the first few.
  */
 export class BusyVersions {
   readonly #events: PastEvents;
+  readonly #deps: BusyVersionsDeps;
   readonly #busyBytesMin: number;
-  readonly #onDroppable: (revision: number) => void;
-  /** The weight and state of each event. A routine one has the revision of the file's last other event. */
+  /** The weight and state of each event. */
   readonly #marks: Ring<number>;
+  /** For each event, the revision of the file's last earlier event that is not routine. */
+  readonly #links: Ring<number>;
   /** The entries with both surplus and needed events, by their last revision. */
   readonly #openEntries = new Map<number, OpenEntry>();
 
   /** `events` must be empty. */
-  constructor(events: PastEvents, busyBytesMin: number, onDroppable: (revision: number) => void) {
+  constructor(events: PastEvents, deps: BusyVersionsDeps) {
     this.#events = events;
-    this.#busyBytesMin = busyBytesMin;
-    this.#onDroppable = onDroppable;
+    this.#deps = deps;
+    this.#busyBytesMin = deps.bytesMax / limits.historyBusyDivisor;
     this.#marks = new Ring(events.oldestRevision);
+    this.#links = new Ring(events.oldestRevision);
   }
 
   /** Returns the revision of the file's last event that is not routine, or 0. `event` must not be pushed yet. */
@@ -44,41 +59,69 @@ export class BusyVersions {
     if (!(event instanceof StoredEvent)) return 0;
     const events = this.#events;
     const revision = event.previousFile?.changed ?? events.lastSingleDeleteRevision(event.path);
-    return events.isRoutineAt(revision) ? (this.#marks.at(revision) ?? 0) : revision;
+    return events.isRoutineAt(revision) ? (this.#links.at(revision) ?? 0) : revision;
   }
 
   /** Adds the event that was last pushed to `events`. `previous` is the result of `findPrevious`. */
   push(event: Event | null, bytes: number, previous: number): void {
     const revision = this.#marks.endIndex;
+    this.#links.push(previous);
     if (!(event instanceof StoredEvent) || this.#events.isRoutineAt(revision))
-      return this.#marks.push(previous);
+      return this.#marks.push(0);
     const earlier = this.#weightAt(previous);
     const weight = Math.min(weightMax, bytes + Math.floor(earlier * getRemainingShare(event)));
     this.#marks.push(weight * stateCount + (weight > bytes ? states.later : states.first));
-    if (weight > bytes && earlier >= this.#busyBytesMin && this.#stateAt(previous) !== states.first)
-      this.#markReplaced(previous);
+    if (weight > bytes) this.#markReplaced(previous);
     // The latest versions of a few dozen such files would fill the history.
     const isLarge = bytes >= this.#busyBytesMin && event.kind === 'set';
-    if (isLarge && weight >= largeVersionsMin * bytes) this.#markSurplus(revision);
+    if (isLarge && weight >= limits.historyBusyVersionsMin * bytes) this.#markSurplus(revision);
   }
 
   isDroppableAt(revision: number): boolean {
-    return this.#stateAt(revision) === states.droppable && !this.#events.isRoutineAt(revision);
+    return this.#stateAt(revision) === states.droppable;
   }
 
   shift(): void {
     if (this.#openEntries.size > 0) this.#openEntries.delete(this.#marks.firstIndex);
     this.#marks.shift();
+    this.#links.shift();
   }
 
+  /** Returns the revision before `revision` in its series, or 0 if that is not retained. */
+  #findEarlier(revision: number): number {
+    const earlier = this.#stateAt(revision) === states.first ? 0 : (this.#links.at(revision) ?? 0);
+    return earlier < this.#marks.firstIndex ? 0 : earlier;
+  }
+
+  #endsLongSeries(revision: number): boolean {
+    let count = 0;
+    for (let at = revision; at > 0; at = this.#findEarlier(at))
+      if (++count >= limits.historyBusyVersionsMin) return true;
+    return false;
+  }
+
+  /** Marks the replaced event at `revision` if its file is busy. A file that becomes busy gives up earlier ones too. */
   #markReplaced(revision: number): void {
-    this.#markSurplus(revision);
-    // A large first version was spared when the second one came.
-    if (this.#events.sizeAt(revision) < this.#busyBytesMin) return;
-    const event = this.#events.at(revision);
-    const before = event instanceof StoredEvent ? (event.previousFile?.changed ?? 0) : 0;
-    if (!this.#events.isRoutineAt(before) && this.#weightAt(before) >= this.#busyBytesMin)
-      this.#markSurplus(before);
+    if (this.#stateAt(revision) !== states.later) return;
+    if (this.#stateAt(this.#findEarlier(revision)) >= states.surplus)
+      return this.#markSurplus(revision);
+    const share = this.#deps.getNotableBytes() / this.#deps.bytesMax;
+    const isHeavy = this.#weightAt(revision) >= this.#busyBytesMin;
+    if (!isHeavy && !(share > crowdedShare && this.#endsLongSeries(revision))) return;
+
+    const series: number[] = [];
+    for (let at = revision; at > 0; at = this.#findEarlier(at)) series.push(at);
+    const sparedCount = this.#countSpared(share, series.length);
+    for (const [index, at] of series.reverse().entries())
+      if (index >= sparedCount || this.#weightAt(at) >= this.#busyBytesMin) this.#markSurplus(at);
+  }
+
+  /** Returns how many of the first events of a series stay. The very first has the value that an undo restores. */
+  #countSpared(share: number, seriesLength: number): number {
+    const { historyBusyVersionsMin } = limits;
+    if (share <= crowdedShare || seriesLength < historyBusyVersionsMin)
+      return historyBusyVersionsMin;
+    return share <= overcrowdedShare ? 1 : 0;
   }
 
   /** An entry is dropped as a whole or not at all, because an undo must not revert half a transaction. */
@@ -95,7 +138,7 @@ export class BusyVersions {
     for (let at = entry.firstRevision; at <= end; at++) {
       if (events.isRoutineAt(at)) continue;
       this.#setState(at, states.droppable);
-      this.#onDroppable(at);
+      this.#deps.onDroppable(at);
     }
   }
 

@@ -102,7 +102,7 @@ export class History {
   #events = new PastEvents(0);
   /** `null` without `dropsRoutineFirst`. */
   #busyVersions: BusyVersions | null = null;
-  #sparse = new SparseEvents(0, 0);
+  #sparse = new SparseEvents(0, 0, 0);
   #views: PastViews | null = null;
   #pins = new Pins(0);
   #oldestRevision = 0;
@@ -151,10 +151,23 @@ export class History {
     this.#startSeconds = startSeconds;
     this.#events = new PastEvents(revision - earlier.length);
     const { dropsRoutineFirst, eventBytesMax } = this.#options;
-    const busyBytesMin = eventBytesMax / limits.historyBusyDivisor;
     this.#busyVersions = dropsRoutineFirst
-      ? new BusyVersions(this.#events, busyBytesMin, this.#onDroppable)
+      ? new BusyVersions(this.#events, {
+          bytesMax: eventBytesMax,
+          getNotableBytes: () => this.notableBytes,
+          onDroppable: this.#onDroppable,
+        })
       : null;
+    this.#sparse = restoreSparseEvents(
+      saved?.sparse ?? {
+        events: [],
+        busyGaps: [],
+        startRevision: this.#startRevision,
+        startSeconds,
+      },
+      startSeconds,
+      eventBytesMax / limits.historyBusyGapsDivisor,
+    );
     this.#oldestRevision = this.#events.oldestRevision;
     const laterEventCounts = countLaterEvents(sources);
     this.#viewlessEventBytes = this.#droppableBytes = this.#notableBytes = 0;
@@ -170,15 +183,6 @@ export class History {
       sources[0],
       0,
       routineFlags[0] === true,
-    );
-    this.#sparse = restoreSparseEvents(
-      saved?.sparse ?? {
-        events: [],
-        busyGaps: [],
-        startRevision: this.#startRevision,
-        startSeconds,
-      },
-      startSeconds,
     );
     this.#views = new PastViews(state, {
       get: (key) => this.current.leases.get(key),
@@ -277,8 +281,12 @@ export class History {
 
   /** The estimated size of the retained revisions and events, including their values. */
   get bytes(): number {
-    const olderBytes = this.#viewlessEventBytes + this.#sparse.bytes;
-    return this.#readableRevisionsBytes + (this.#views?.bytes ?? 0) + olderBytes;
+    return this.#readableRevisionsBytes + (this.#views?.bytes ?? 0) + this.#olderBytes;
+  }
+
+  /** The size of everything that shares `eventBytesMax`. */
+  get #olderBytes(): number {
+    return this.#viewlessEventBytes + this.#sparse.bytes + this.#sparse.gapBytes;
   }
 
   /** The estimated size of all retained events that are sparse or would become so. */
@@ -521,7 +529,7 @@ export class History {
     if (this.#oldestRevision >= this.#currentStateFirstRevision) this.#pastViews.clear();
     this.#readableRevisionsBytes -= viewBytes + size;
     const { eventBytesMax } = this.#options;
-    while (this.#viewlessEventBytes + this.#sparse.bytes > eventBytesMax) {
+    while (this.#olderBytes > eventBytesMax) {
       if (this.#sparse.bytes > this.#droppableBytes) this.#sparse.dropOldest();
       else if (this.#hasDroppableLoad) this.#moveOldest();
       else this.#evictOldestEvent(false);
@@ -549,7 +557,7 @@ export class History {
    */
   #moveEarly(newBytes: number): void {
     const { eventBytesMax } = this.#options;
-    const freeBytes = eventBytesMax - this.#viewlessEventBytes - this.#sparse.bytes;
+    const freeBytes = eventBytesMax - this.#olderBytes;
     if (freeBytes > Math.max(eventBytesMax / earlyMoveRatio, earlyMoveStepsMin * newBytes)) return;
     const stepBytes = Math.max(newBytes, eventBytesMax / 2 / earlyMoveStepsMin);
     const bytesMax = Math.min(earlyMoveRatio * newBytes, stepBytes);
@@ -597,8 +605,12 @@ export class History {
   }
 }
 
-function restoreSparseEvents(saved: SavedSparseEvents, endSeconds: number): SparseEvents {
-  const sparse = new SparseEvents(saved.startRevision, saved.startSeconds);
+function restoreSparseEvents(
+  saved: SavedSparseEvents,
+  endSeconds: number,
+  gapBytesMax: number,
+): SparseEvents {
+  const sparse = new SparseEvents(saved.startRevision, saved.startSeconds, gapBytesMax);
   for (const { event, source } of saved.events.toReversed())
     sparse.push(event, source, estimateRetainedEvent(event));
   sparse.restoreBusyGaps(saved.busyGaps, endSeconds);

@@ -157,19 +157,21 @@ function findSecondsThrough(history: History, revision: number): number {
   return history.startSeconds;
 }
 
-/** Each block has all events in a range of revisions, except the routine ones and those in its gaps. */
+/** Each block has all events in a range of revisions, except the routine ones and those in its gaps or an earlier block's. */
 function* listSparseBlocks(
   history: History,
   latest: number,
   bytesMax: number,
   createBlock: BlockFactory,
 ): Generator<HistoryBlock, void> {
+  const savedGaps = new Set<BusyGap>();
   for (let [through, bytesLeft] = [latest, bytesMax]; bytesLeft >= 0; ) {
     const first = through;
     const { bytes, gaps, records, start, startSeconds } = readSparseRange(
       history,
       first,
       bytesLeft,
+      savedGaps,
     );
     if (start >= first) return;
     const kind = gaps.length > 0 ? 'sparseEventsWithGaps' : 'sparseEvents';
@@ -193,8 +195,13 @@ function* listSparseBlocks(
   }
 }
 
-/** Reads one block's events, from revision `through` back to the one after `start`. */
-function readSparseRange(history: History, through: number, bytesMax: number) {
+/** Reads one block's events, from revision `through` back to the one after `start`. Adds its gaps to `savedGaps`. */
+function readSparseRange(
+  history: History,
+  through: number,
+  bytesMax: number,
+  savedGaps: Set<BusyGap>,
+) {
   const { sparse } = history;
   const knownGaps = sparse.listBusyGaps();
   const floor = sparse.startRevision;
@@ -213,8 +220,11 @@ function readSparseRange(history: History, through: number, bytesMax: number) {
   const start = Math.max(floor, next?.event.revision ?? 0);
   const floorSeconds = sparse.startSeconds;
   const startSeconds = next?.event.revision === start ? next.event.wallSeconds : floorSeconds;
-  for (const { first, last, path } of knownGaps)
-    if (last > start && first <= through) gaps.add({ path, first, last: Math.min(last, through) });
+  for (const gap of knownGaps) {
+    if (gap.last <= start || gap.first > through || savedGaps.has(gap)) continue;
+    savedGaps.add(gap);
+    gaps.add({ ...gap, last: Math.min(gap.last, through) });
+  }
   return { records, gaps: gaps.list(), bytes, start, startSeconds };
 }
 

@@ -1,4 +1,4 @@
-import { assert, limits, must, Ring, type WriteSource } from '../../base/index.ts';
+import { assert, must, Ring, type WriteSource } from '../../base/index.ts';
 import type { StoredEvent } from '../tree/index.ts';
 import { type BusyGap, BusyGaps, type SourcedEvent } from './busy-gaps.ts';
 
@@ -11,12 +11,14 @@ export class SparseEvents {
   readonly #sources = new Ring<WriteSource>(0);
   readonly #sizes = new Ring<number>(0);
   readonly #busyGaps = new BusyGaps();
+  readonly #gapBytesMax: number;
   #bytes = 0;
   #startRevision: number;
   /** No retained or dropped event up to `startRevision` was written after this Unix time. 0 if unknown. */
   startSeconds: number;
 
-  constructor(startRevision: number, startSeconds: number) {
+  constructor(startRevision: number, startSeconds: number, gapBytesMax: number) {
+    this.#gapBytesMax = gapBytesMax;
     this.#startRevision = startRevision;
     this.startSeconds = startSeconds;
   }
@@ -28,6 +30,11 @@ export class SparseEvents {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The size of the gaps, which `bytes` omits. */
+  get gapBytes(): number {
+    return this.#busyGaps.bytes;
   }
 
   get firstIndex(): number {
@@ -85,13 +92,13 @@ export class SparseEvents {
   }
 
   #limitBusyGaps(seconds: number): void {
-    while (this.#busyGaps.size > limits.historyBusyFilesMax) {
-      const last = this.#busyGaps.shift();
-      if (last <= this.#startRevision) continue;
-      this.dropBefore(last + 1);
-      this.#startRevision = last;
-      this.startSeconds = seconds;
-    }
+    if (this.#busyGaps.bytes <= this.#gapBytesMax) return;
+    // Finding the first entry of a map is slow after many deletions, so this removes several.
+    const last = this.#busyGaps.trimTo((this.#gapBytesMax * 7) / 8);
+    if (last <= this.#startRevision) return;
+    this.dropBefore(last + 1);
+    this.#startRevision = last;
+    this.startSeconds = seconds;
   }
 
   dropOldest(): void {

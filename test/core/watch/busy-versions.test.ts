@@ -40,7 +40,6 @@ function verifyGaps({ isMoving = false, model }, { after, busyGaps = [], events,
 test('a page has each write or reports its gap, within the space, also across restarts', () => {
   vi.spyOn(limits, 'pageEntriesMax', 'get').mockReturnValue(7);
   vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(12);
-  vi.spyOn(limits, 'historyBusyFilesMax', 'get').mockReturnValue(3);
   let missingCount = 0;
   for (let seed = 0; seed < scale(40, 4); seed++) {
     const prng = createPrng(seed + 1000 * Number(process.env['RANDOM_SEED'] ?? 1));
@@ -124,6 +123,29 @@ describe('a deletion outlasts', () => {
     expect(history.startRevision).toBeGreaterThan(5);
     expect(history.eventAt(history.current.revision - 1)).toHaveProperty('path');
   });
+});
+
+test.each([
+  { files: 64, bodyBytes: 20, writesPerSecond: 64 },
+  { files: 200, bodyBytes: 20, writesPerSecond: 200 },
+  { files: 1100, bodyBytes: 1, writesPerSecond: 5 },
+  { files: 100, bodyBytes: 1500, writesPerSecond: 100 },
+])('a rare change outlasts $files busy files of $bodyBytes bytes', (fleet) => {
+  const bytesMax = 4 * 2 ** 20;
+  const site = new Site(newestVersion, { eventBytesMax: bytesMax });
+  const rare = [];
+  const writeCount = Math.floor((3 * bytesMax) / (256 + 2 * fleet.bodyBytes));
+  for (let i = 0; i < writeCount; i++) {
+    if (i % Math.floor(writeCount / 6) === 0) rare.push(site.apply(set('/config')));
+    if (i === Math.floor(writeCount / 2)) site.restart();
+    site.seconds = 100 + Math.floor(i / fleet.writesPerSecond);
+    site.apply(set(`/fleet/${i % fleet.files}`, fleet.bodyBytes));
+  }
+  const { events } = site.read({ unit: 'oldest', glob: new Glob('/config') });
+  expect(events.map(({ revision }) => revision)).toEqual(rare);
+  expect(site.history.bytes).toBeLessThan(bytesMax + 20_000);
+  site.restart();
+  expect(site.read({ unit: 'oldest', glob: new Glob('/config') }).events).toHaveLength(rare.length);
 });
 
 test('a file that is rewritten slowly never becomes busy', () => {

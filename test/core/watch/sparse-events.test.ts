@@ -11,8 +11,9 @@ import { count, del, eventBytesMax, options, Site, set, sumSizes, together } fro
 
 // In a history this small, every file would be busy.
 beforeEach(() => {
-  const spy = vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(0);
-  return () => spy.mockRestore();
+  vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(0);
+  vi.spyOn(limits, 'historyBusyVersionsMin', 'get').mockReturnValue(Number.POSITIVE_INFINITY);
+  return () => vi.restoreAllMocks();
 });
 
 test('the history omits only routine events, says where, and stays within its space', () => {
@@ -146,7 +147,7 @@ test('the etcd history is preferred to a history with gaps', () => {
 });
 
 test('W3: a sparse event cannot precede the start', () => {
-  expect(() => new SparseEvents(5, 0).push({ revision: 5 }, undefined, 1)).toThrow(/W3/);
+  expect(() => new SparseEvents(5, 0, 0).push({ revision: 5 }, undefined, 1)).toThrow(/W3/);
 });
 
 test('no single write moves a long series of events', () => {

@@ -110,11 +110,12 @@ function* scanOlderEntries(
   const prefix = isBelow(path, etcdDirectory) ? etcdDirectory : path;
   const glob = must(compileGlob(`${prefix}**`), 'a path followed by ** is a valid glob');
   const events: PastEvent[] = [];
-  const from = yield* scanRetainedEvents(node, glob, range, (event) => {
+  const collect = (event: PastEvent): boolean => {
     if (isAtOrBelow(event.path, path)) events.push(event);
     if (events.length > limits.webPastEvents + 1) events.shift();
     return true;
-  });
+  };
+  const from = yield* scanRetainedEvents(node, glob, range, collect, { allowsBusyGaps: true });
   const entries = events
     .filter(({ revision }) => revision >= from)
     .map((event) => toEntry(event, event.previous !== null, event.previous?.isLeased === true));

@@ -48,4 +48,8 @@ test('an undo sees the whole of a change before a gap, and refuses one that lost
     after: expect.anything(),
   });
   expect((await request(`/$change?revision=${dropped}`)).ok).toBe(false);
+  const { entries } = await (await request('/$history?path=/')).json();
+  expect(entries.map(({ revision }) => revision)).toEqual(
+    expect.arrayContaining([written, copied]),
+  );
 });
