@@ -123,7 +123,7 @@ export { KeySearch } from './key-search.ts';
 export type { KeyForm, KeySet } from './keys.ts';
 export { createKeyGetter, keyForms, keyRandomBits } from './keys.ts';
 export { limits } from './limits.ts';
-export { appended } from './lists.ts';
+export { appended, evictOldest } from './lists.ts';
 export type { LogLevel } from './log-level.ts';
 export { logLevels, parseLogLevel } from './log-level.ts';
 export type { Membership } from './membership.ts';

@@ -7,3 +7,11 @@ export function appended<T>(list: T[] | null, item: T): T[] {
   list.push(item);
   return list;
 }
+
+/** Removes the first entries of a map or set until one more fits within `sizeMax`. */
+export function evictOldest<Key>(entries: Map<Key, unknown> | Set<Key>, sizeMax: number): void {
+  for (const key of entries.keys()) {
+    if (entries.size < sizeMax) return;
+    entries.delete(key);
+  }
+}

@@ -6,6 +6,7 @@ import { WebSocket, WebSocketServer } from 'ws';
 import {
   AuthThrottle,
   ClusterError,
+  evictOldest,
   limits,
   type NodeId,
   noBytes,
@@ -70,14 +71,16 @@ export class PeerTransport extends Links {
         if (pause !== null) return pause;
         const [first = defaultRoute, second] = options.listRoutes?.(address) ?? [];
         const route = (failedFirstRoute.delete(address) && second) || first;
-        if (second && route === first && failedFirstRoute.size < limits.peerAddressesMax)
+        if (second && route === first) {
+          evictOldest(failedFirstRoute, limits.peerAddressesMax);
           failedFirstRoute.add(address);
+        }
         const socket = dialSocket(address, route, tls);
         if (typeof socket === 'string') return socket;
         socket.once('open', () => failedFirstRoute.delete(address));
         socket.once('unexpected-response', (_request, { headers }) => {
           const id = headers[loadingHeader];
-          if (loadingAtMsById.size >= limits.peerAddressesMax) loadingAtMsById.clear();
+          evictOldest(loadingAtMsById, limits.peerAddressesMax);
           if (typeof id === 'string') loadingAtMsById.set(id, options.clock.now());
         });
         // The secret may have stopped being optional since the last attempt.
@@ -92,8 +95,10 @@ export class PeerTransport extends Links {
           const hasFallback =
             (hasPeerNoSecret || wasOwnProofRefused) &&
             (remaining.length > 0 || options.acceptsAnonymous?.() === true);
-          if (hasFallback && fallbackByAddress.size < limits.peerAddressesMax)
+          if (hasFallback) {
+            evictOldest(fallbackByAddress, limits.peerAddressesMax);
             fallbackByAddress.set(address, remaining);
+          }
           const hasOtherSecret = wasOwnProofRefused && remaining.length === 0;
           events.onDown(link, reason, isExpected || (hasFallback && !hasOtherSecret));
         };

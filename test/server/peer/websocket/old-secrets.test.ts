@@ -1,5 +1,6 @@
 // @slow
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { until } from '../../../support/until.ts';
 import { nodeA, nodeB, peersOf, TestPeer } from './support.ts';
@@ -45,6 +46,19 @@ test('stops reporting a peer as using the old secret once it restarts with the n
     () => again.links.connectedPeers().includes(nodeA) && a.links.connectedPeers().includes(nodeB),
   );
   await until(() => [a, again].every(({ links }) => links.listOldSecretPeers().length === 0));
+});
+
+test('falls back to the old secret although its list of failed addresses is full', async () => {
+  const spy = vi.spyOn(limits, 'peerAddressesMax', 'get').mockReturnValue(1);
+  onTestFinished(() => spy.mockRestore());
+  const a = await new TestPeer(nodeA, both).start();
+  const gone = await new TestPeer(nodeB, before).start();
+  const b = await new TestPeer(nodeB, before).start();
+  a.links.setPeers(peersOf(gone));
+  await until(() => gone.log.some((line) => line.includes('secret: peer has a different secret')));
+  await gone.stop();
+  a.links.setPeers(peersOf(b));
+  await until(() => b.links.connectedPeers().includes(nodeA));
 });
 
 test('rejects a node with neither secret, and sends it the reason', async () => {
