@@ -21,14 +21,15 @@ export const scaleTimeout = ({ options }: Pick<InstanceDeps, 'options'>, ms: num
 export const stretchTimeout = (deps: QueryDeps, ms: number): number =>
   scaleTimeout(deps, ms) * (deps.patience?.factor ?? 1);
 
-/** Runs `query` with a stretched timeout, which is longer next time if it expires. */
+/** Runs `query` with a stretched timeout, which is longer next time if it expires. `address` is its only target, if any. */
 export function withGrowingTimeout<T>(
   deps: QueryDeps,
   ms: number,
   query: (timeoutMs: number) => Promise<T>,
+  address?: string,
 ): Promise<T> {
-  const run = () => query(stretchTimeout(deps, ms));
-  return deps.patience?.observe(run) ?? run();
+  const run = () => query(scaleTimeout(deps, ms) * (deps.patience?.getFactorFor(address) ?? 1));
+  return deps.patience?.observe(run, address) ?? run();
 }
 
 const connect = (deps: QueryDeps, self: NodeId, target: QueryTarget): Promise<Client> =>

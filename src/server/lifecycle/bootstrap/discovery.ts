@@ -192,12 +192,13 @@ export async function probeNode(
   target: DialTarget,
   signal: AbortSignal,
 ): Promise<DiscoveryResponse> {
-  try {
-    const { belongs, ...identity } = await withGrowingTimeout(deps, queryTimeoutMs, (timeoutMs) =>
-      queryNode(deps, nodeId, target, timeoutMs, signal, (client) =>
-        client.admin.home({ timeoutMs, signal }),
-      ),
+  const query = (timeoutMs: number) =>
+    queryNode(deps, nodeId, target, timeoutMs, signal, (client) =>
+      client.admin.home({ timeoutMs, signal }),
     );
+  try {
+    const address = target.via ?? target.address;
+    const { belongs, ...identity } = await withGrowingTimeout(deps, queryTimeoutMs, query, address);
     return { kind: 'responded', ...identity, belongsToCluster: belongs };
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterError, limits } from '../../../../src/base/index.ts';
 import { Patience } from '../../../../src/server/lifecycle/patience.ts';
+import { withGrowingTimeout } from '../../../../src/server/lifecycle/query.ts';
 import { calmSettings } from '../../../../src/sim/net/network.ts';
 import { ScriptedFleet } from '../../../sim/scripted-fleet.ts';
 
@@ -24,4 +25,22 @@ test('timeouts double once for parallel queries, up to a limit, and not after a 
   expect(patience.factor).toBe(2);
   for (let i = 0; i < 5; i++) await fail('Cannot reach a:1: no response');
   expect(patience.factor).toBe(limits.joinTimeoutFactorMax);
+});
+
+test('an address that refuses connections does not get the timeout of a slow one', async () => {
+  const deps = { options: {}, patience: new Patience() };
+  async function query(address: string, reason: string): Promise<number> {
+    let timeoutMs = 0;
+    const fail = async (ms: number) => {
+      timeoutMs = ms;
+      throw new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: ${reason}`);
+    };
+    await withGrowingTimeout(deps, 100, fail, address).catch(() => {});
+    return timeoutMs;
+  }
+  await query('closed:1', 'connection refused');
+  for (let i = 0; i < 3; i++) await query('slow:1', 'no response');
+  expect(await query('slow:1', 'no response')).toBe(800);
+  expect(await query('closed:1', 'no response')).toBe(100);
+  expect(await query('closed:1', 'no response')).toBe(800);
 });
