@@ -221,7 +221,8 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     await wal.writeRejoinNote(note);
     await wal.moveDataAside(note.continued);
   }
-  checkClusterName(wal.identity?.clusterName ?? note?.clusterName ?? clusterName, clusterName);
+  const storedName = wal.identity?.clusterName ?? note?.clusterName ?? clusterName;
+  if (note !== null || wal.identity?.lineage !== null) checkClusterName(storedName, clusterName);
   if (wal.identity === null) {
     const nodeId = note?.nodeId ?? newNodeId(deps);
     await wal.initialiseDirectory({ nodeId, lineage: null, clusterName, behaviourVersion: 0 });
@@ -245,6 +246,11 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
       );
     }, deps.options.catchUpLogBytes ?? limits.catchUpLogBytes)
     .finally(() => onLoadProgress?.(null));
+  if (storedName !== clusterName) {
+    // A directory that has never joined a cluster only has the name of a failed attempt.
+    if (!isLogEmpty(found) || found.hardState.term > 0) checkClusterName(storedName, clusterName);
+    await wal.updateIdentity({ clusterName });
+  }
   // The operation was complete but for this step.
   if (!isLogEmpty(found)) await wal.intent.clear();
   return {

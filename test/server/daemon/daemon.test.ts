@@ -119,6 +119,11 @@ describe('a node that attaches', () => {
       code: 'ERR_WRONG_CLUSTER',
       message: expect.stringMatching(/^Cannot attach to cluster "prod" .* cluster "test"/),
     });
+    // The directory has never joined, so it takes the corrected name.
+    await (await nodes.start('b', { attach })).stop();
+    await expect(nodes.start('b', { attach, clusterName: 'prod' })).rejects.toThrow(
+      'this data directory belongs to cluster "test"',
+    );
   });
 
   test.each(
