@@ -45,6 +45,28 @@ describe('a client whose node is lost', () => {
     expect(await client.get('/a')).toBe(null);
   });
 
+  it('follows while idle if a member is replaced every second', async () => {
+    const { world } = await opened();
+    for (const address of ['second:1', 'third:1', 'fourth:1', 'fifth:1']) {
+      const [old, next] = [world.connected(), world.cluster.node(address)];
+      old.pushMembers();
+      await settle();
+      old.die();
+      await world.clock.advance(1000);
+      expect(world.connected()).toBe(next);
+    }
+  });
+
+  it('names every address if none responds', async () => {
+    const world = new World(3);
+    world.nodes[0].die();
+    world.nodes[1].mood = 'frozen';
+    world.nodes[2].die();
+    const client = world.client({ addresses: ['n1:1', 'n2:1', 'n3:1'] });
+    const { message } = await world.outcomeAfter(1000, client.open({ timeoutMs: 900 }));
+    expect(message).toMatch(/^Cannot reach n1:1: .+; n2:1: no response; n3:1: .+$/);
+  });
+
   it('extends the connect timeout after a round in which every address was too slow', async () => {
     const { client, world } = begin();
     const { connect } = world.dial;
@@ -90,6 +112,7 @@ describe('a client whose node is lost', () => {
   it('dials rarely while it is idle and no node is reachable', async () => {
     const { client, node, world } = await opened();
     node.die();
+    await world.clock.advance(20_000);
     world.dialled.length = 0;
     await world.clock.advance(60_000);
     expect(world.dialled.length).toBeGreaterThanOrEqual(6);

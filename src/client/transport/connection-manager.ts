@@ -1,4 +1,5 @@
 import {
+  backoffMs,
   ClusterError,
   type ErrorCode,
   formatEpoch,
@@ -18,15 +19,15 @@ import {
 import type { ConnectionEvents } from '../events.ts';
 import { AddressBook } from './address-book.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';
+import { DialFailures } from './dial-failures.ts';
 import { Outage } from './outage.ts';
 import { retryDelayMs } from './retry-delay.ts';
 import { SwitchBackoff } from './switch-backoff.ts';
 
-/**
- * The interval between member list refreshes. An idle client also replaces a lost connection within
- * this time.
- */
+/** The interval between member list refreshes, and the longest delay before an idle client dials again. */
 const refreshMs = 10_000;
+/** An idle client first tries to replace a lost connection within this time, while it still knows a member. */
+const firstIdleRedialMs = 250;
 /** How long to wait for one address before also dialling the next. */
 const headStartMs = 250;
 /** A client that has never connected waits one to two times this long if all nodes are at a limit. */
@@ -96,6 +97,7 @@ export class ConnectionManager {
   #lastNamedLeader: string | null = null;
   #leaderSwitch: Promise<void> | null = null;
   #failedDialRounds = 0;
+  #idleDialRounds = 0;
   #slowDialRounds = 0;
   #refreshTimer: Timer | null = null;
   readonly #closeController = new AbortController();
@@ -109,6 +111,7 @@ export class ConnectionManager {
   #lastFailure: ClusterError | null = null;
   /** The address whose rejection `#lastFailure` is. */
   #rejectedBy: string | null = null;
+  readonly #dialFailures = new DialFailures();
   #hasConnected = false;
   #welcomeRevision = 0;
 
@@ -169,9 +172,9 @@ export class ConnectionManager {
     return this.#expectedLineage?.clusterId ?? null;
   }
 
-  /** The last connection error, if any. */
+  /** The last connection error, if any. If no node is reachable, it names every address that was tried. */
   get lastFailure(): ClusterError | null {
-    return this.#lastFailure;
+    return this.#lastFailure && this.#dialFailures.extend(this.#lastFailure);
   }
 
   /** Updates the addresses from the cluster's member list. */
@@ -265,7 +268,8 @@ export class ConnectionManager {
   #ensureConnecting(): void {
     if (this.isClosed || this.#connection !== null || this.#isDialling) return;
     if (!this.#needsConnection) {
-      if (this.#scheduledRedial === null) this.#redialWhenIdle();
+      if (this.#scheduledRedial === null)
+        this.#redialWhenIdle(backoffMs(this.#idleDialRounds++, firstIdleRedialMs, refreshMs));
       return;
     }
     if (this.#scheduledRedial?.isIdleDelay === false) return;
@@ -321,6 +325,7 @@ export class ConnectionManager {
       clock,
       connect: async (address) => {
         const startedMs = clock.now();
+        if (this.#connection === null) this.#dialFailures.recordAttempt(address);
         let connection: Connection;
         try {
           const options = { ...this.#deps, hello, secretAdvice, signal, timeoutMs };
@@ -387,6 +392,7 @@ export class ConnectionManager {
     this.#addressBook.recordFailure(address);
     if (!(error instanceof ClusterError)) return;
     if (error.code === 'ERR_WRONG_CLUSTER') this.#addressBook.forget(address);
+    this.#dialFailures.recordFailure(address, error);
     // A node that rejects the client's secret or TLS settings explains more than another that is down.
     const isRejection = isMismatch(error.message);
     if (this.#connection !== null || !(isRejection || (this.#rejectedBy ?? address) === address))
@@ -403,7 +409,8 @@ export class ConnectionManager {
     this.#connection = connection;
     this.#hasConnected = true;
     this.#welcomeRevision = welcome.revision;
-    this.#failedDialRounds = 0;
+    this.#failedDialRounds = this.#idleDialRounds = 0;
+    this.#dialFailures.clear();
     this.#lastFailure = this.#rejectedBy = null;
     this.#reportedFirstFailure = 'connected';
     this.outage.end();
@@ -516,15 +523,17 @@ export class ConnectionManager {
     if (bug !== undefined) throw bug;
     if (this.isClosed) return;
     const errors = failures as readonly ClusterError[];
-    const failure = must(
-      errors.find(({ retry }) => retry !== 'never') ?? errors[0],
-      'a client must have an address',
+    const failure = this.#dialFailures.extend(
+      must(
+        errors.find(({ retry }) => retry !== 'never') ?? errors[0],
+        'a client must have an address',
+      ),
     );
     this.#reportFirstFailure(failure);
     if (failure.retry === 'never') {
       this.outage.end();
       // Nodes throttle a client that repeats a wrong secret often.
-      if (this.#options.isBackground || this.#options.failsFast) this.#redialWhenIdle();
+      if (this.#options.isBackground || this.#options.failsFast) this.#redialWhenIdle(refreshMs);
       return this.#rejectAll(failure);
     }
     if (!this.#needsConnection) return this.#ensureConnecting();
@@ -549,8 +558,8 @@ export class ConnectionManager {
     this.#deps.events.emit('disconnected', failure);
   }
 
-  #redialWhenIdle(): void {
-    this.#redialAfter(refreshMs / 2 + this.#deps.prng.below(refreshMs / 2), true);
+  #redialWhenIdle(delayMsMax: number): void {
+    this.#redialAfter(delayMsMax / 2 + this.#deps.prng.below(delayMsMax / 2), true);
   }
 
   #redialAfter(ms: number, isIdleDelay: boolean): void {
