@@ -1,10 +1,11 @@
 // A registration keeps its file and lease in place through outages and interference.
 import { describe, expect, it } from 'vitest';
-import { createPrng } from '../../src/base/index.ts';
+import { createPrng, utf8 } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
 import { unknownOwnAddresses } from '../../src/client/services/instance-address.ts';
 import { ActiveRegistration, validateInstance } from '../../src/client/services/registration.ts';
 import type { Path } from '../../src/core/paths/index.ts';
+import { parseInstance } from '../../src/core/services/index.ts';
 import { collectWarnings } from './warnings.ts';
 import { codeOf, outcomeOf, World } from './world.ts';
 
@@ -43,6 +44,20 @@ describe('a registration', () => {
     expect(JSON.parse(cluster.textAt(file) ?? '').reason).toBe(
       'no reply from postgres://app:(hidden)@db',
     );
+  });
+
+  it('keeps a large file readable whatever it reports, or refuses to register it', async () => {
+    const world = new World();
+    const client = world.client();
+    const withMeta = (bytes: number) => ({ ...web, meta: { a: 'x'.repeat(bytes) } });
+    await expect(client.register('web', withMeta(16_300))).rejects.toThrow('more than 16384 bytes');
+    const registration = await client.register('web', withMeta(16_200));
+    registration.report('failing', 'é'.repeat(200), { portTaken: true });
+    await world.settle();
+    expect(parseInstance(utf8(world.cluster.textAt(file)))).toMatchObject({
+      state: 'failing',
+      reason: expect.stringMatching(/^é+$/),
+    });
   });
 
   it('writes reported changes, and coalesces them to the latest', async () => {

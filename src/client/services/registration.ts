@@ -15,6 +15,7 @@ import {
   type Instance,
   type InstanceState,
   instanceFile,
+  measureLargestFile,
   normaliseInstanceAddress,
   parseInstance,
   toServiceName,
@@ -116,7 +117,7 @@ export function validateInstance(
   options: InstanceOptions,
   given = options.address,
 ): { readonly id: string; readonly instance: Instance } {
-  const { id = toServiceName(given), ...rest } = options;
+  const { id = toServiceName(given), reason = '', ...rest } = options;
   for (const [what, name] of [
     ['a service', service],
     ['an instance', id],
@@ -129,7 +130,14 @@ export function validateInstance(
   const lengthMs = checkLeaseLength(options.lengthMs ?? limits.serviceLengthMs, 'lengthMs');
   const instance = parseInstance(utf8(JSON.stringify({ ...rest, address, lengthMs })));
   if (typeof instance === 'string') throw new TypeError(`Cannot register: ${instance}`);
-  return { id, instance: { ...instance, reason: maskSecretsInMessage(instance.reason) } };
+  if (typeof reason !== 'string') throw new TypeError('Cannot register: "reason" must be a string');
+  const excessBytes = measureLargestFile(instance) - limits.serviceFileBytesMax;
+  if (excessBytes > 0) {
+    throw new TypeError(
+      `Cannot register: with its state, the instance would have more than ${limits.serviceFileBytesMax} bytes; shorten its meta or tags by ${excessBytes}`,
+    );
+  }
+  return { id, instance: { ...instance, reason: maskSecretsInMessage(reason) } };
 }
 
 function validateAddress(given: string): string {

@@ -12,6 +12,7 @@ export {
   defaultWeight,
   formatInstance,
   formerMachine,
+  measureLargestFile,
   normaliseInstanceAddress,
   parseInstance,
   parseWeight,

@@ -6,6 +6,7 @@ import {
   limits,
   trimBlanks,
   truncateForMessage,
+  utf8,
 } from '../../base/index.ts';
 import { formatIp, parseIp } from './ip.ts';
 
@@ -42,6 +43,8 @@ export type Instance = {
 /** The `machine` of an instance whose registrar had the address, but no longer has it. */
 export const formerMachine = 'former';
 
+const machineIdLength = 12;
+
 const states: readonly string[] = ['passing', 'failing', 'draining'] satisfies InstanceState[];
 
 /** Parses an instance file. Returns a human-readable reason if it is invalid. */
@@ -61,8 +64,29 @@ export function parseInstance(body: Uint8Array): Instance | string {
   return readInstance(json);
 }
 
-/** Serialises an instance, omitting fields that have their default values. */
+/** Serialises an instance. Shortens its reason if readers would otherwise reject the file for its size. */
 export function formatInstance(instance: Instance, machine = instance.machine): string {
+  const text = stringifyInstance(instance, machine);
+  const { reason } = instance;
+  if (reason === '' || utf8(text).length <= limits.serviceFileBytesMax) return text;
+  return formatInstance({ ...instance, reason: reason.slice(0, reason.length / 2) }, machine);
+}
+
+/** Returns the size that the file can reach without a reason, as the instance changes its state and address. */
+export function measureLargestFile(instance: Instance): number {
+  const largest: Instance = {
+    ...instance,
+    address: `[${'ffff:'.repeat(7)}ffff]:65535`,
+    state: 'draining',
+    reason: '',
+    isSingle: true,
+    portTaken: true,
+  };
+  return utf8(stringifyInstance(largest, 'm'.repeat(machineIdLength))).length;
+}
+
+/** Omits the fields that have their default values. */
+function stringifyInstance(instance: Instance, machine: string | undefined): string {
   const { address, isSingle, isStatic, lengthMs, meta, ports, reason, state, tags, version } =
     instance;
   return JSON.stringify({
