@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { assert, ClusterError, getErrorCode, limits } from '../../../base/index.ts';
+import { assert, ClusterError, errorMessage, getErrorCode, limits } from '../../../base/index.ts';
 import type { LoadResult } from '../../run-loop/index.ts';
 import {
   ChoiceNeeded,
@@ -30,7 +30,7 @@ import {
   writeMarkAsync,
 } from './metadata.ts';
 import { countMax, parseHolder, parseSaveNumber, saveName } from './names.ts';
-import { pruneSaves } from './prune.ts';
+import { listLongUnused, pruneSaves } from './prune.ts';
 import { replaceContents } from './replace-contents.ts';
 import { equalsSave } from './replaced.ts';
 import { readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
@@ -92,7 +92,8 @@ export class KeptDirectory {
   #lastStaleClaim = 0;
   #isStoreConfirmed = false;
   #unreferencedObjects: ReadonlySet<string> = new Set();
-  #prunedAtMs = performance.now();
+  /** `null` until the first save. */
+  #prunedAtMs: number | null = null;
 
   /** `before` is the instance that this one replaces in this process. */
   constructor(location: KeptLocation, runName: string, before: KeptDirectory | null = null) {
@@ -305,7 +306,7 @@ export class KeptDirectory {
         log?.(`another machine has started to load "${root}", and may miss further changes`);
     }
     if (isChosen || isReplaced) log?.(`"${root}" is now the newest save in ${store.name}`);
-    await this.#prune(held.holder, saved);
+    await this.#prune(held.holder, saved, log);
     return saved;
   }
 
@@ -479,11 +480,23 @@ export class KeptDirectory {
     return saved;
   }
 
-  async #prune(holder: number, saved: SaveRecord): Promise<void> {
+  async #prune(holder: number, saved: SaveRecord, log: SaveOptions['log']): Promise<void> {
+    if (this.#prunedAtMs === null) {
+      this.#prunedAtMs = performance.now();
+      // This may be the final save of a short run, which has succeeded.
+      return this.#pruneEarlierRuns(holder, saved).catch((error: unknown) =>
+        log?.(`cannot delete old saves: ${errorMessage(error)}`),
+      );
+    }
     if (performance.now() - this.#prunedAtMs <= limits.keptPruneMs) return;
     this.#prunedAtMs = performance.now();
     const before = this.#unreferencedObjects;
     this.#unreferencedObjects = await pruneSaves(this.#location, holder, saved, before);
+  }
+
+  async #pruneEarlierRuns(holder: number, saved: SaveRecord): Promise<void> {
+    const unused = await listLongUnused(this.#location);
+    if (unused.size > 0) await pruneSaves(this.#location, holder, saved, unused);
   }
 
   #readMarkAndFinishSwap(): DirectoryMark | null {

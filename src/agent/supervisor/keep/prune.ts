@@ -1,3 +1,5 @@
+import { limits } from '../../../base/index.ts';
+import type { StoredObject } from '../../../io/interfaces/index.ts';
 import { readBaseSave } from './holders.ts';
 import { readSaveManifest, type SaveSource } from './load.ts';
 import {
@@ -44,4 +46,28 @@ export async function pruneSaves(
   }
   await store.remove([...unreferenced].filter((name) => before.has(name)));
   return unreferenced;
+}
+
+/**
+ * Returns the objects that were already unused `limits.keptPruneMs` before the latest save, by the store's
+ * clock. They stand in for the previous call of `pruneSaves`, which a short run never makes.
+ */
+export async function listLongUnused(source: SaveSource): Promise<ReadonlySet<string>> {
+  const { store } = source;
+  const saves: StoredObject[] = [];
+  for await (const save of store.list(savesPrefix)) saves.push(save);
+  const cutoffMs = (saves.at(-1)?.storedAtMs ?? 0) - limits.keptPruneMs;
+  const baseIndex = saves.findIndex(({ storedAtMs }) => storedAtMs > cutoffMs) - 1;
+  const base = saves[baseIndex];
+  if (base === undefined || baseIndex === 0) return new Set();
+  const manifest = await unlessCorrupt(readSaveManifest(source, base.name));
+  const used = new Set([...referencedPacks(manifest?.entries ?? [])].map((id) => packsPrefix + id));
+  const unused = new Set(saves.slice(0, baseIndex).map(({ name }) => name));
+  for await (const { name, storedAtMs } of store.list(packsPrefix))
+    if (storedAtMs < base.storedAtMs && !used.has(name)) unused.add(name);
+  for (const prefix of [holdersPrefix, startedPrefix]) {
+    for await (const { name } of store.list(prefix))
+      if (parseHolder(name) < parseHolder(base.name)) unused.add(name);
+  }
+  return unused;
 }

@@ -1,9 +1,10 @@
 // @slow
 // Pruning of old saves in a kept directory's store.
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
+import { memoryStore } from '../../../io/object-store/support/memory-store.ts';
 import { describeTree, machines, never } from './machines.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
@@ -59,4 +60,24 @@ it('does not prune the save that another machine is still loading during a slow 
   const next = machines(store).folder('next');
   await next.start();
   expect(describeTree(next.root)).toEqual(wanted);
+});
+
+it('prunes the saves of a program that runs briefly once a day', async () => {
+  let nowMs = Date.now();
+  const { folder, store } = machines(memoryStore(() => nowMs++));
+  const saves: string[] = [];
+  for (let day = 0; day < 6; day++) {
+    nowMs += 86_400_000;
+    const { kept, root, start } = folder(day % 3 === 0 ? 'here' : 'there');
+    await start();
+    appendFileSync(join(root, 'file'), `${day}\n`);
+    saves.push((await kept.save(null, { isFinal: true })).name);
+  }
+  const list = (prefix: string) =>
+    [...store.objects.keys()].filter((name) => name.startsWith(prefix));
+  expect(list('saves/')).toEqual(saves.slice(-2));
+  expect(list('packs/')).toHaveLength(2);
+  const next = folder('next');
+  await next.start();
+  expect(readFileSync(join(next.root, 'file'), 'utf8')).toBe('0\n1\n2\n3\n4\n5\n');
 });
