@@ -14,7 +14,7 @@ const module = new URL('../../../dist/src/io/system/hidden-limit.js', import.met
  * Runs a program whose objects survive long enough to make V8 grow its young generation. Returns the
  * median capacity of its two halves, and its peak size.
  */
-function run(via: string[], isFitted: boolean) {
+function run(via: string[], isFitted: boolean, flags: string[] = []) {
   const program = `
     import { getHeapSpaceStatistics } from 'node:v8';
     import { fitHeapToHiddenLimit } from ${JSON.stringify(module)};
@@ -33,7 +33,13 @@ function run(via: string[], isFitted: boolean) {
     }
     const youngBytes = sizes.sort((a, b) => a - b)[sizes.length >> 1];
     console.log(JSON.stringify({ isChanged, youngBytes, peakBytes }));`;
-  const words = [...via, process.execPath, '--min-semi-space-size=1', '--input-type=module'];
+  const words = [
+    ...via,
+    process.execPath,
+    ...flags,
+    '--min-semi-space-size=1',
+    '--input-type=module',
+  ];
   const env = { ...process.env, NODE_OPTIONS: '' };
   return JSON.parse(execFileSync('env', [...words, '-e', program], { encoding: 'utf8', env }));
 }
@@ -52,4 +58,11 @@ test.runIf(isSupported)('keeps the young generation within a limit that V8 does 
 
 test.runIf(isSupported)('changes nothing under a limit that is large enough', () => {
   expect(run(toNodeMemoryLimit(64 * 1024), true).isChanged).toBe(false);
+});
+
+test.runIf(isSupported)('sizes the young generation from a small heap limit', () => {
+  const flags = ['--max-old-space-size=48', '--max-semi-space-size=64'];
+  const quarterBytes = 12 * 1024 * 1024;
+  expect(run([], false, flags).youngBytes).toBeGreaterThan(quarterBytes);
+  expect(run([], true, flags).youngBytes).toBeLessThan(quarterBytes);
 });
