@@ -1,6 +1,7 @@
 import { InternalErrors, limits } from '../../base/index.ts';
 import {
   applyServiceChange,
+  type Event,
   type ListingOrEvent,
   toServiceFile,
   type WalkedFile,
@@ -333,8 +334,10 @@ export class GatewayTable implements ServiceDirectory {
   applyRoutes(change: ListingOrEvent): void {
     this.#routeTagsByService = null;
     if (change.kind === 'all') {
+      // Beyond the limit, a gateway that starts must ignore the same hosts as one that runs.
+      const oldestFirst = change.files.toSorted((a, b) => this.#rankByAge(a) - this.#rankByAge(b));
       this.#routeFileByHost.clear();
-      for (const file of this.#inherited.complete(change.files.map(toRouteFile), '/route/'))
+      for (const file of this.#inherited.complete(oldestFirst.map(toRouteFile), '/route/'))
         this.#setHostRoutes(file);
     } else {
       this.#inherited.supersede(change.path);
@@ -342,6 +345,12 @@ export class GatewayTable implements ServiceDirectory {
       else this.#routeFileByHost.delete(routeFileHost(change.path));
     }
     this.#onApplied('routes', change);
+  }
+
+  /** An event lacks the revision that created its file, but a host that is in use is not new. */
+  #rankByAge(file: WalkedFile | Event): number {
+    if ('created' in file) return file.created;
+    return this.#routeFileByHost.has(routeFileHost(file.path)) ? 0 : file.revision;
   }
 
   /**

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { cluster, createTable } from './support/tables.ts';
+import { cluster, createTable, createWalkedFile } from './support/tables.ts';
 
 const web = { address: '10.0.0.5:80' };
 
@@ -30,6 +30,17 @@ test('logs invalid routes and does not route their host', () => {
   });
   expect(table.findRoute('shop.example', '/')).toBeNull();
   expect(lines).toEqual([expect.stringMatching(/^error ignoring routes .*shop\.example/)]);
+});
+
+test('ignores the newest host beyond the limit, whatever its name', () => {
+  const { table } = createTable({});
+  const files = Array.from({ length: limits.routeHostsMax + 1 }, (_, n) => ({
+    ...createWalkedFile(`/route/h${n}.example`, { '/': 'shop' }),
+    created: 20_000 - n,
+  }));
+  table.applyRoutes({ kind: 'all', files });
+  expect(table.findRoute('h0.example', '/')).toBeNull();
+  expect(table.findRoute(`h${limits.routeHostsMax}.example`, '/')).not.toBeNull();
 });
 
 test('logs and ignores routes for a host in upper case', () => {
