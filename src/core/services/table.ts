@@ -83,6 +83,11 @@ type ServiceRecord = {
 
 const never = Number.POSITIVE_INFINITY;
 
+/** Estimated memory of a service, of a file, and of each byte of a file with the values parsed from it. */
+const serviceBytes = 1000;
+const fileBytes = 800;
+const parsedBytesPerByte = 4;
+
 /**
  * Computes the endpoints of each service from the files below /service. All times come from the
  * caller's monotonic clock.
@@ -96,6 +101,7 @@ export class ServiceTable {
   readonly #services = new Map<string, ServiceRecord>();
   readonly #errors: Pick<InternalErrors, 'report'> | null;
   #fileCount = 0;
+  #fileBytes = 0;
 
   /**
    * @param errors  receives any exception thrown while parsing a file. The file is then ignored.
@@ -112,6 +118,11 @@ export class ServiceTable {
   /** The number of stored files. New files beyond `limits.serviceFilesMax` are dropped. */
   get fileCount(): number {
     return this.#fileCount;
+  }
+
+  /** The estimated memory of the table, and of the lists that its readers derive from it. */
+  get bytes(): number {
+    return this.#fileBytes + this.#services.size * serviceBytes;
   }
 
   /**
@@ -147,11 +158,10 @@ export class ServiceTable {
       service.instancesById.set(id, { ...known, file });
       return null;
     }
-    const group: Map<string, unknown> = isWeight ? service.weightFilesById : service.instancesById;
-    if (!group.has(id)) {
-      if (this.#fileCount >= limits.serviceFilesMax) return null;
-      this.#fileCount++;
-    }
+    const replaced = isWeight ? service.weightFilesById.get(id) : known?.file;
+    if (replaced !== undefined) this.#count(replaced, -1);
+    else if (this.#fileCount >= limits.serviceFilesMax) return null;
+    this.#count(file, 1);
     this.#services.set(name, service);
     if (isWeight) service.weightFilesById.set(id, file);
     else
@@ -163,6 +173,11 @@ export class ServiceTable {
       });
     service.endpointsByTag.clear();
     return name;
+  }
+
+  #count({ body, path }: ServiceFile, sign: 1 | -1): void {
+    this.#fileCount += sign;
+    this.#fileBytes += sign * (fileBytes + path.length + parsedBytesPerByte * body.length);
   }
 
   #parseInstanceFile(
@@ -187,9 +202,12 @@ export class ServiceTable {
     const { id, isWeight, service: name } = parsed;
     const entry = isWeight ? undefined : service.instancesById.get(id);
     if (entry !== undefined && entry.fallbackEndMs !== null) return null;
+    const deleted = isWeight ? service.weightFilesById.get(id) : entry?.file;
     if (entry?.instance && mayLinger(entry)) entry.fallbackEndMs = nowMs + entry.instance.lengthMs;
-    else if ((isWeight ? service.weightFilesById : service.instancesById).delete(id))
-      this.#fileCount--;
+    else if (deleted !== undefined) {
+      (isWeight ? service.weightFilesById : service.instancesById).delete(id);
+      this.#count(deleted, -1);
+    }
     service.endpointsByTag.clear();
     this.#dropServiceIfEmpty(name, service);
     return name;
@@ -310,7 +328,7 @@ export class ServiceTable {
         yield toListed(id, entry, service.weightFilesById.get(id));
       } else {
         service.instancesById.delete(id);
-        this.#fileCount--;
+        this.#count(entry.file, -1);
       }
     }
     this.#dropServiceIfEmpty(name, service);
@@ -319,12 +337,12 @@ export class ServiceTable {
   #evictExpired(service: ServiceRecord, nowMs: number): void {
     const { endpointsByTag, instancesById } = service;
     let untilMs = never;
-    for (const [id, { fallbackEndMs: endMs }] of instancesById) {
+    for (const [id, { fallbackEndMs: endMs, file }] of instancesById) {
       if (endMs === null) continue;
       if (endMs > nowMs) untilMs = Math.min(untilMs, endMs);
       else {
         instancesById.delete(id);
-        this.#fileCount--;
+        this.#count(file, -1);
       }
     }
     endpointsByTag.clear();

@@ -4,7 +4,7 @@ import type { CatalogQuery, ServiceFilter } from '../../../core/catalog/index.ts
 import { serviceDirectory, servicesDirectory } from '../../../core/services/index.ts';
 import { CatalogServer } from '../../../io/catalog/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
-import { estimates, type Server } from '../rpc/index.ts';
+import { estimates, type Server, ServicesTooLargeError } from '../rpc/index.ts';
 import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
 import { ServiceMirror } from './service-mirror.ts';
@@ -37,6 +37,7 @@ export class NodeCatalog {
       node,
       clock,
       errors,
+      memory: memory.serviceTables,
       onChange: () => this.#server.notifyChange(),
     });
     const cacheBytesMax = Math.min(limits.catalogCacheBytesMax, memory.pools.results.bytesMax);
@@ -57,7 +58,7 @@ export class NodeCatalog {
     const blockingBytes = query.blockingIndex > 0 ? estimates.blockingQuery : 0;
     connection.memory.shares.streams.charge(blockingBytes);
     try {
-      if (!(await this.#mirror.catchUp())) throw notLoaded();
+      if (!(await this.#mirror.catchUp().catch(toProblem))) throw notLoaded();
       const authorize = (): ServiceFilter | null => {
         if (!this.#mirror.isLoaded) throw notLoaded();
         return this.#authorize(session.client, query);
@@ -90,7 +91,7 @@ export class NodeCatalog {
       this.#server.clearCache();
     };
     this.#idleTimer?.cancel();
-    if (this.#isStopped) release();
+    if (this.#isStopped || this.#mirror.isTooLarge) release();
     else this.#idleTimer = this.#clock.after(limits.catalogIdleMs, release);
   }
 
@@ -116,6 +117,10 @@ const createFilter =
   (scope: Scope): ServiceFilter =>
   (service) =>
     scope.mayReadAllIn(serviceDirectory(service));
+
+function toProblem(error: unknown): never {
+  throw error instanceof ServicesTooLargeError ? new Problem(error.code, error.message) : error;
+}
 
 const notLoaded = (): Problem =>
   new Problem(

@@ -5,12 +5,18 @@ import { ServiceTable, servicesDirectory } from '../../../core/services/index.ts
 import { pause } from '../../../io/async/index.ts';
 import { WorkQueue } from '../../../io/catalog/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
-import type { Server } from '../rpc/index.ts';
+import {
+  type Server,
+  ServicesTooLargeError,
+  type ServiceTableMemory,
+  type TableReservation,
+} from '../rpc/index.ts';
 
 type Deps = {
   readonly node: Server['node'];
   readonly clock: Clock;
   readonly errors: InternalErrors;
+  readonly memory: ServiceTableMemory;
   readonly onChange: () => void;
 };
 
@@ -22,6 +28,8 @@ export class ServiceMirror implements CatalogSource {
   readonly #deps: Deps;
   #table = new ServiceTable();
   #isLoaded = false;
+  /** Why the last load or watch ended, if the table was too large. */
+  #refusal: ServicesTooLargeError | null = null;
   #nextFallbackSweepAtMs = 0;
   /** Aborted to end the current load and watch. `null` if there are none. */
   #followAbortController: AbortController | null = null;
@@ -37,6 +45,10 @@ export class ServiceMirror implements CatalogSource {
     return this.#isLoaded && this.#deps.node.isServing();
   }
 
+  get isTooLarge(): boolean {
+    return this.#refusal !== null;
+  }
+
   serviceNames(): Iterable<string> {
     return this.#table.serviceNames();
   }
@@ -49,7 +61,11 @@ export class ServiceMirror implements CatalogSource {
     return this.#table.endpoints(service, this.#deps.clock.now());
   }
 
-  /** Waits, for at most the request timeout, until the table has every applied change. */
+  /**
+   * Waits, for at most the request timeout, until the table has every applied change.
+   *
+   * @throws ServicesTooLargeError
+   */
   async catchUp(): Promise<boolean> {
     const { clock, node } = this.#deps;
     const endMs = clock.now() + limits.requestTimeoutMs;
@@ -57,6 +73,7 @@ export class ServiceMirror implements CatalogSource {
       if (this.#followAbortController === null) this.#start();
       if (this.#subscription?.isDelayed === false) return true;
       await pause(clock, pollMs);
+      if (this.#refusal !== null) throw this.#refusal;
     }
     return false;
   }
@@ -77,9 +94,14 @@ export class ServiceMirror implements CatalogSource {
   #start(): void {
     this.#abortLoadAndWatch();
     this.#followAbortController = new AbortController();
+    this.#refusal = null;
     const { signal } = this.#followAbortController;
+    const reservation = this.#deps.memory.reserve();
+    signal.addEventListener('abort', reservation.release);
     signal.addEventListener('abort', this.#deps.node.onDiverged(this.#markUnusable));
-    new WorkQueue(this.#deps.clock).run(this.#loadThenWatch(signal)).catch(this.#onError);
+    new WorkQueue(this.#deps.clock)
+      .run(this.#loadThenWatch(reservation, signal))
+      .catch(this.#onError);
   }
 
   /** Queries that are being evaluated still read the table, so it is only marked as unusable. */
@@ -90,11 +112,12 @@ export class ServiceMirror implements CatalogSource {
   };
 
   readonly #onError = (error: unknown): void => {
-    this.#deps.errors.report('http', error, 'catalog');
+    if (error instanceof ServicesTooLargeError) this.#refusal = error;
+    else this.#deps.errors.report('http', error, 'catalog');
     this.#markUnusable();
   };
 
-  *#loadThenWatch(signal: AbortSignal): Generator<void, void> {
+  *#loadThenWatch(reservation: TableReservation, signal: AbortSignal): Generator<void, void> {
     const { errors, node, onChange } = this.#deps;
     const { files, revision } = node.view();
     const table = new ServiceTable(errors);
@@ -105,12 +128,13 @@ export class ServiceMirror implements CatalogSource {
       if (!path.startsWith(prefix)) break;
       const file = files.get(path);
       if (file !== undefined) table.set({ path, body: file.body, lease: file.lease, atMs: null });
+      reservation.resize(table.bytes);
     }
     if (signal.aborted) return;
     this.#table = table;
     this.#isLoaded = true;
     onChange();
-    this.#watch(nextRevision(revision), signal);
+    this.#watch(nextRevision(revision), reservation, signal);
   }
 
   /** Also evicts expired entries, which would otherwise fill the table if no client queries their service. */
@@ -123,7 +147,11 @@ export class ServiceMirror implements CatalogSource {
   }
 
   /** Applies every event, because the table must see that an instance drained before it left. */
-  #watch(from: ReturnType<typeof nextRevision>, signal: AbortSignal): void {
+  #watch(
+    from: ReturnType<typeof nextRevision>,
+    reservation: TableReservation,
+    signal: AbortSignal,
+  ): void {
     const { node, onChange } = this.#deps;
     this.#subscription = { isDelayed: false };
     const cancel = node.watch(must(compileGlob(`${prefix}*/*`), 'the glob is valid'), from, {
@@ -131,6 +159,7 @@ export class ServiceMirror implements CatalogSource {
         try {
           if (kind === 'set') this.#table.set({ path, body, lease, atMs: null });
           else this.#deleteAndExpireFallbacks(path);
+          reservation.resize(this.#table.bytes);
           onChange();
         } catch (error) {
           this.#onError(error);

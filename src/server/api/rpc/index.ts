@@ -41,6 +41,11 @@ export { estimates } from './memory/estimates.ts';
 export type { MemoryShare, MemoryWait } from './memory/pool.ts';
 export { Reservation } from './memory/reservation.ts';
 export { SendBufferMeter } from './memory/send-buffer.ts';
+export {
+  ServicesTooLargeError,
+  type ServiceTableMemory,
+  type TableReservation,
+} from './memory/service-tables.ts';
 export type { NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
 export { classifyLease } from './native/inventory.ts';

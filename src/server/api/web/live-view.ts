@@ -160,6 +160,7 @@ export class LiveView {
       clock,
       errors,
       lane: scheduler.createLane(),
+      tableMemory: this.#deps.memory.serviceTables,
       createContext,
       loadValues: this.loadValues,
     });

@@ -1,6 +1,7 @@
 // The catalog API of real nodes, and of a gateway that follows them.
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { startGateway } from '../../../../src/agent/gateway/index.ts';
+import { limits } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
 import { until } from '../../../support/until.ts';
@@ -119,4 +120,23 @@ test('applies permissions, also to a query that is waiting', async () => {
   const { status, text } = await blocked;
   expect([401, 403]).toContain(status);
   expect(text).not.toContain('10.0.0.9');
+});
+
+test('refuses to list more services than its memory allows, and recovers when they shrink', async () => {
+  const spy = vi.spyOn(limits, 'streamBytesMax', 'get').mockReturnValue(2 ** 21);
+  onTestFinished(() => spy.mockRestore());
+  const node = await nodes.start('0');
+  const client = await nodes.client(node);
+  const large = JSON.stringify({ ...JSON.parse(instance(1)), version: 'x'.repeat(15_000) });
+  await client.set('/service/web/a', instance(1));
+  expect((await get(node.address, 'catalog/services')).status).toBe(200);
+  for (let n = 0; n < 30; n++) await client.set(`/service/large/i${n}`, large);
+  for (const _ of ['after growing', 'while loading']) {
+    expect(await get(node.address, 'catalog/services')).toMatchObject({
+      status: 503,
+      text: expect.stringContaining('The services need more than the 1 MiB'),
+    });
+  }
+  await client.deleteTree('/service/large');
+  expect((await get(node.address, 'catalog/services')).status).toBe(200);
 });

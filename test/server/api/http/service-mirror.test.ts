@@ -16,7 +16,8 @@ test('forgets expired instances of services that no client queries', async () =>
       return () => {};
     },
   };
-  const mirror = new ServiceMirror({ node, clock, errors: null, onChange: () => {} });
+  const memory = { reserve: () => ({ resize() {}, release() {} }) };
+  const mirror = new ServiceMirror({ node, clock, memory, errors: null, onChange: () => {} });
   void mirror.catchUp();
   await until(() => watcher !== null);
   const body = utf8('{"address":"10.0.0.1:80"}');

@@ -1,6 +1,7 @@
 import { type ClientBudget, type InternalErrors, limits } from '../../../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../../../io/interfaces/index.ts';
 import { MemoryPool, MemoryShare } from './pool.ts';
+import { ServiceTableMemory } from './service-tables.ts';
 
 type Stage = keyof ClientBudget;
 
@@ -48,6 +49,7 @@ export class MemoryAccount {
    * other client. Like any share, it stops growing at half of its pool, which is `streams`.
    */
   readonly pausedStreams: MemoryShare;
+  readonly serviceTables: ServiceTableMemory;
   stallDisconnectCount = 0;
   readonly #deps: MemoryAccountDeps;
   readonly #stallByClient = new Map<ClientMemory, StallDetector>();
@@ -74,6 +76,7 @@ export class MemoryAccount {
     };
     this.abandonedRequests = new MemoryShare(this.pools.requests);
     this.pausedStreams = new MemoryShare(this.pools.streams);
+    this.serviceTables = new ServiceTableMemory(this.pools.streams);
   }
 
   get usedBytes(): number {

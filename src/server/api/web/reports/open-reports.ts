@@ -13,6 +13,7 @@ import {
   type LeaseWaiter,
   runScan,
 } from '../../../node/index.ts';
+import { ServicesTooLargeError, type ServiceTableMemory } from '../../rpc/index.ts';
 import type { ValueLoader } from '../value-loader.ts';
 import { encodeWebMessage, type Viewer } from '../viewer.ts';
 import { reportCluster } from './cluster.ts';
@@ -32,6 +33,7 @@ export type OpenReportsDeps = {
   readonly clock: Clock;
   readonly errors: InternalErrors;
   readonly lane: Lane;
+  readonly tableMemory: ServiceTableMemory;
   readonly createContext: () => Omit<ReportContext, 'previewValue'>;
   readonly loadValues: ValueLoader;
 };
@@ -96,17 +98,22 @@ export class OpenReports {
       this.#reportByQuery.set(key, report);
     }
     const all = [...this.#reportByQuery.values()];
-    if (!all.some((report) => usesServices(report.query.name))) this.#serviceCache = null;
+    if (!all.some((report) => usesServices(report.query.name))) this.#dropServiceCache();
     if (all.length === 0) this.#cancelRunningScan();
   }
 
   recordServiceChange(event: Event): void {
-    if (this.#serviceCache?.tryRecordChange(event) === false) this.#serviceCache = null;
+    if (this.#serviceCache?.tryRecordChange(event) === false) this.#dropServiceCache();
   }
 
   /** Discards all cached state after changes were missed. */
   invalidate(): void {
     this.#cancelRunningScan();
+    this.#dropServiceCache();
+  }
+
+  #dropServiceCache(): void {
+    this.#serviceCache?.release();
     this.#serviceCache = null;
   }
 
@@ -136,11 +143,14 @@ export class OpenReports {
       this.#fetchAndSendLeaseTimes(report, listLeases(result));
     };
     running.cancel = runScan(lane, this.#compute(report), done, (error) => {
-      errors.report('web', error, 'report');
+      const isTooLarge = error instanceof ServicesTooLargeError;
+      if (!isTooLarge) errors.report('web', error, 'report');
       this.invalidate();
       for (const viewer of [...report.lastMessageByViewer.keys()]) {
         this.subscribe(viewer, null);
-        viewer.refuse("Internal error: cannot show this page; see the node's log");
+        viewer.refuse(
+          isTooLarge ? error.message : "Internal error: cannot show this page; see the node's log",
+        );
       }
     });
   }
@@ -165,15 +175,16 @@ export class OpenReports {
   }
 
   *#compute(report: SharedReport): Scan<Report> {
-    const { clock, createContext, errors } = this.#deps;
+    const { clock, createContext, errors, tableMemory } = this.#deps;
     const { query } = report;
     const context = { ...createContext(), previewValue: this.#previews.get };
     report.scannedRevision = context.view.revision;
     if (!usesServices(query.name)) return yield* otherReports[query.name](context, query);
     const nowMs = clock.now();
-    const cache = this.#serviceCache ?? new ServiceCache(errors);
+    const cache = this.#serviceCache ?? new ServiceCache(errors, tableMemory.reserve());
     // The page may have closed while this scan was queued.
     if (report.lastMessageByViewer.size > 0) this.#serviceCache = cache;
+    else if (cache !== this.#serviceCache) cache.release();
     const table = yield* cache.update(context.view, nowMs);
     return yield* serviceReports[query.name]({ ...context, table, nowMs }, query);
   }

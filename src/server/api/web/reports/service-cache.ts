@@ -2,6 +2,7 @@ import { type InternalErrors, limits } from '../../../../base/index.ts';
 import type { Path } from '../../../../core/paths/index.ts';
 import { ServiceTable, servicesDirectory } from '../../../../core/services/index.ts';
 import type { Event, Scan, View } from '../../../../core/tree/index.ts';
+import type { TableReservation } from '../../rpc/index.ts';
 
 /** The cost of parsing one file, in scan steps (one step is about one examined file). */
 export const scanStepsPerParse = 8;
@@ -10,12 +11,18 @@ const prefix = `${servicesDirectory}/`;
 /** The parsed services that a group of pages may read. It exists only while one of them needs it. */
 export class ServiceCache {
   readonly #table: ServiceTable;
+  readonly #reservation: TableReservation;
   /** The changed files, each with the body that was last written to it, if that is small. */
   #changedBodyByPath = new Map<Path, Uint8Array | null>();
   #isLoaded = false;
 
-  constructor(errors: InternalErrors) {
+  constructor(errors: InternalErrors, reservation: TableReservation) {
     this.#table = new ServiceTable(errors);
+    this.#reservation = reservation;
+  }
+
+  release(): void {
+    this.#reservation.release();
   }
 
   /** Returns false if too many files have changed, in which case the cache must be discarded. */
@@ -28,7 +35,7 @@ export class ServiceCache {
     return this.#changedBodyByPath.size <= limits.webServiceChangesMax;
   }
 
-  /** Brings the table up to date with `view`, which must be the latest when the scan starts. */
+  /** Brings the table up to date with `view`, which must be the latest when the scan starts. @throws ServicesTooLargeError */
   *update(view: View, nowMs: number): Scan<ServiceTable> {
     const table = this.#table;
     const changed = this.#changedBodyByPath;
@@ -59,6 +66,7 @@ export class ServiceCache {
     if (file === undefined) return false;
     const { body, by, lease, wallSeconds } = file;
     this.#table.set({ path, body, lease, atMs: by === null ? null : wallSeconds * 1000 });
+    this.#reservation.resize(this.#table.bytes);
     return true;
   }
 }

@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { limits } from '../../../../../src/base/index.ts';
 import { path } from '../../../../../src/core/paths/index.ts';
 import { ServiceTable } from '../../../../../src/core/services/index.ts';
+import { ServiceTableMemory } from '../../../../../src/server/api/rpc/memory/service-tables.ts';
 import { LiveViewFixture } from '../support/page.ts';
 import { openReport } from '../support/reports.ts';
 
@@ -43,6 +44,22 @@ test('calls a service healthy only if a passing instance gets requests and none 
   served.node.set('/service/b/2', instance(2));
   await served.pass(2 * limits.webReportMs);
   expect(report().page.rows[1]).toMatchObject({ status: 'healthy', states: { passing: 2 } });
+});
+
+test('counts its copy of the services, and refuses one that is too large', async () => {
+  const served = serve({ '/service/a/1': instance(1) });
+  const { streams } = served.memory.pools;
+  streams.shareBytesMax = 2 ** 20;
+  served.memory.serviceTables = new ServiceTableMemory(streams);
+  const page = served.page();
+  const before = streams.usedBytes;
+  await openReport(served, { name: 'services' }, page);
+  expect(streams.usedBytes).toBeGreaterThan(before);
+  for (let n = 0; n < 30; n++)
+    served.node.set(`/service/b/i${n}`, instance(n, { version: 'x'.repeat(15_000) }));
+  await served.pass(4 * limits.webReportMs);
+  expect(page.last('refused').why).toContain('The services need more than the 1 MiB');
+  expect(streams.usedBytes).toBe(before);
 });
 
 test('lists instances with their reasons and weights', async () => {
