@@ -1,9 +1,42 @@
 import { assert } from '../../base/index.ts';
-import { ProtoReader } from './proto-reader.ts';
-import { ProtoWriter } from './proto-writer.ts';
-import type { DoozerRequest, DoozerResponse } from './types.ts';
+import { OutputBuffer } from '../output-buffer.ts';
+import { decodeFields, encodeFields, type Fields } from './fields.ts';
+import {
+  type DoozerRequest,
+  type DoozerResponse,
+  emptyDoozerRequest,
+  emptyDoozerResponse,
+} from './types.ts';
 
-const writer = new ProtoWriter();
+const requestFields: Fields<DoozerRequest> = new Map([
+  [1, ['tag', 'int32']],
+  [2, ['verb', 'int32']],
+  [4, ['path', 'string']],
+  [5, ['value', 'bytes']],
+  [6, [null, 'int32']],
+  [7, ['offset', 'int32']],
+  [9, ['rev', 'int64']],
+]);
+
+/** In ascending order, as the legacy doozerd writes them. */
+const responseFields: Fields<DoozerResponse> = new Map([
+  [1, ['tag', 'int32']],
+  [2, ['flags', 'int32']],
+  [3, ['rev', 'int64']],
+  [5, ['path', 'string']],
+  [6, ['value', 'bytes']],
+  [8, ['len', 'int32']],
+  [100, ['errCode', 'int32']],
+  [101, ['errDetail', 'string']],
+]);
+
+const output = new OutputBuffer();
+
+function writeFrame(body: Uint8Array): void {
+  const at = output.reserveAndAdvance(4);
+  for (let i = 0; i < 4; i++) output.bytes[at + i] = body.length >>> (24 - 8 * i);
+  output.writeBytes(body);
+}
 
 /**
  * Decodes a request frame without its length prefix. Returns `null` if it is malformed, in which
@@ -11,55 +44,14 @@ const writer = new ProtoWriter();
  * repeated fields wins, unknown fields are skipped, and a known field with the wrong wire type is
  * an error.
  */
-export function decodeDoozerRequest(frame: Uint8Array): DoozerRequest | null {
-  const reader = new ProtoReader(frame);
-  let tag: number | null = null;
-  let verb: number | null = null;
-  let path: string | null = null;
-  let value: Uint8Array | null = null;
-  let offset: number | null = null;
-  let rev: number | null = null;
-  for (let field = reader.nextFieldNumber(); field !== 0; field = reader.nextFieldNumber()) {
-    switch (field) {
-      case 1:
-        tag = reader.int32();
-        break;
-      case 2:
-        verb = reader.int32();
-        break;
-      case 4:
-        path = reader.string();
-        break;
-      case 5:
-        value = reader.bytes();
-        break;
-      case 6:
-        reader.int32();
-        break;
-      case 7:
-        offset = reader.int32();
-        break;
-      case 9:
-        rev = reader.int64();
-        break;
-      default:
-        reader.skip(field);
-    }
-  }
-  return reader.isMalformed ? null : { tag, verb, path, value, offset, rev };
-}
+export const decodeDoozerRequest = (frame: Uint8Array): DoozerRequest | null =>
+  decodeFields(requestFields, emptyDoozerRequest, frame);
 
 /** Encodes a request as a complete frame, including the length prefix. */
 export function encodeDoozerRequest(request: DoozerRequest): Uint8Array {
-  writer.beginMessage().beginFrame();
-  writer.number(1, request.tag);
-  writer.number(2, request.verb);
-  writer.text(4, request.path);
-  writer.binary(5, request.value);
-  writer.number(7, request.offset);
-  writer.number(9, request.rev);
-  writer.endFrame();
-  return writer.endMessage();
+  output.beginMessage();
+  writeFrame(encodeFields(requestFields, request));
+  return output.endMessage();
 }
 
 /** Encodes a response as a complete frame, including the length prefix. */
@@ -75,70 +67,16 @@ export function encodeDoozerResponses(
   first: number,
   bytesEnough: number,
 ): { readonly bytes: Uint8Array; readonly count: number } {
-  writer.beginMessage();
+  output.beginMessage();
   let next = first;
-  while (next < responses.length && writer.length < bytesEnough) {
-    putResponse(responses[next++] as DoozerResponse);
+  while (next < responses.length && output.length < bytesEnough) {
+    const response = responses[next++] as DoozerResponse;
+    assert(Number.isSafeInteger(response.rev ?? 0), 'rev must be a safe integer');
+    writeFrame(encodeFields(responseFields, response));
   }
-  return { bytes: writer.endMessage(), count: next - first };
-}
-
-/** Writes fields in ascending order, like the legacy doozerd. */
-function putResponse(response: DoozerResponse): void {
-  const { rev } = response;
-  assert(rev === null || Number.isSafeInteger(rev), 'rev must be a safe integer');
-  writer.beginFrame();
-  writer.number(1, response.tag);
-  writer.number(2, response.flags);
-  writer.number(3, rev);
-  writer.text(5, response.path);
-  writer.binary(6, response.value);
-  writer.number(8, response.len);
-  writer.number(100, response.errCode);
-  writer.text(101, response.errDetail);
-  writer.endFrame();
+  return { bytes: output.endMessage(), count: next - first };
 }
 
 /** Decodes a response frame without its length prefix. Returns `null` if it is malformed. */
-export function decodeDoozerResponse(frame: Uint8Array): DoozerResponse | null {
-  const reader = new ProtoReader(frame);
-  let tag: number | null = null;
-  let flags: number | null = null;
-  let rev: number | null = null;
-  let path: string | null = null;
-  let value: Uint8Array | null = null;
-  let len: number | null = null;
-  let errCode: number | null = null;
-  let errDetail: string | null = null;
-  for (let field = reader.nextFieldNumber(); field !== 0; field = reader.nextFieldNumber()) {
-    switch (field) {
-      case 1:
-        tag = reader.int32();
-        break;
-      case 2:
-        flags = reader.int32();
-        break;
-      case 3:
-        rev = reader.int64();
-        break;
-      case 5:
-        path = reader.string();
-        break;
-      case 6:
-        value = reader.bytes();
-        break;
-      case 8:
-        len = reader.int32();
-        break;
-      case 100:
-        errCode = reader.int32();
-        break;
-      case 101:
-        errDetail = reader.string();
-        break;
-      default:
-        reader.skip(field);
-    }
-  }
-  return reader.isMalformed ? null : { tag, flags, rev, path, value, len, errCode, errDetail };
-}
+export const decodeDoozerResponse = (frame: Uint8Array): DoozerResponse | null =>
+  decodeFields(responseFields, emptyDoozerResponse, frame);

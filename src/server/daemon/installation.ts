@@ -4,7 +4,6 @@ import { accessSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { ClusterError, errorMessage } from '../../base/index.ts';
-import { listEtcdPorts } from './etcd-ports.ts';
 import type { DaemonOptions } from './options.ts';
 
 const s3Packages = [
@@ -15,16 +14,12 @@ const s3Packages = [
   'undici',
 ];
 
-const servesEtcd = (options: DaemonOptions): boolean => listEtcdPorts(options).length > 0;
 const usesS3 = ({ backup }: DaemonOptions): boolean => /^s3:/i.test(backup?.url ?? '');
 
 /** @throws ERR_INTERNAL if a package or file that the options need is missing. */
 export function verifyInstallation(options: DaemonOptions): void {
   verify('the package bcryptjs', () => createRequire(import.meta.url).resolve('bcryptjs'));
-  const bundled = [
-    ...(servesEtcd(options) ? ['@bufbuild/protobuf/wire'] : []),
-    ...(usesS3(options) ? s3Packages : []),
-  ];
+  const bundled = ['@bufbuild/protobuf/wire', ...(usesS3(options) ? s3Packages : [])];
   for (const name of bundled) verify(`the package ${name}`, () => accessBundledFiles(name));
   const { backup, web } = options;
   if (web !== null) verify('the web view', () => accessBundledFiles('ui'));

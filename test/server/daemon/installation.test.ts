@@ -44,7 +44,7 @@ const cases = [
   ['the package bcryptjs', /bcryptjs$/, doozerd()],
   ['the package undici', /undici\.cjs$/, doozerd('--backup', 's3://bucket')],
   ['the web view', /code-editor-\w+\.js$/, doozerd('--web', '127.0.0.1:0')],
-  ['the backup process', /s3-client-\w+\.js$/, ['-e', embedded]],
+  ['the backup process', /open-bucket-\w+\.js$/, ['-e', embedded]],
 ];
 
 test.each(pickColumns(cases, 0))(
