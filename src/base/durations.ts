@@ -52,3 +52,17 @@ export function parseLongDuration(text: string): number | null {
 
 /** A timer with a longer delay would fire at once. */
 export const timerMsMax: number = 2 ** 31 - 1;
+
+/**
+ * Formats a duration with at most two units, rounded down: `0.2s`, `45s`, `1h33m`. A negative one,
+ * which clock skew can cause, is `0s`.
+ */
+export function formatDuration(ms: number): string {
+  if (ms < 10_000) return `${Math.max(0, Math.floor(ms / 100)) / 10}s`;
+  const seconds = Math.floor(ms / 1000);
+  if (seconds < 60) return `${seconds}s`;
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 60) return `${minutes}m${seconds % 60}s`;
+  const hours = Math.floor(minutes / 60);
+  return hours < 24 ? `${hours}h${minutes % 60}m` : `${Math.floor(hours / 24)}d${hours % 24}h`;
+}

@@ -54,7 +54,7 @@ export {
   unstatedPurpose,
   type WriteSource,
 } from './changes/purpose.ts';
-export { parseDuration, parseLongDuration, timerMsMax } from './durations.ts';
+export { formatDuration, parseDuration, parseLongDuration, timerMsMax } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {
   ClusterError,
@@ -123,7 +123,7 @@ export { KeySearch } from './key-search.ts';
 export type { KeyForm, KeySet } from './keys.ts';
 export { createKeyGetter, keyForms, keyRandomBits } from './keys.ts';
 export { limits } from './limits.ts';
-export { appended, evictOldest } from './lists.ts';
+export { appended, evictOldest, findFirst } from './lists.ts';
 export type { LogLevel } from './log-level.ts';
 export { logLevels, parseLogLevel } from './log-level.ts';
 export type { Membership } from './membership.ts';
@@ -157,6 +157,7 @@ export { ShortLivedMap, ShortLivedSet } from './short-lived.ts';
 export { createSuspendAwareClock } from './suspend-aware-clock.ts';
 export {
   blanks,
+  decodeExactUtf8,
   decodeText,
   diagnoseSecret,
   editDistance,

@@ -1,4 +1,5 @@
 import { compareText } from './bytes.ts';
+import { findFirst } from './lists.ts';
 
 /** A sort costs several scans of the block, so one reader alone never causes it. */
 const scansBeforeSort = 4;
@@ -75,12 +76,5 @@ export class KeySearch {
 }
 
 function countBefore(sortedKeys: readonly string[], key: string): number {
-  let low = 0;
-  let high = sortedKeys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sortedKeys[middle] as string) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return findFirst(0, sortedKeys.length, (i) => (sortedKeys[i] as string) >= key);
 }

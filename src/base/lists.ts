@@ -15,3 +15,22 @@ export function evictOldest<Key>(entries: Map<Key, unknown> | Set<Key>, sizeMax:
     entries.delete(key);
   }
 }
+
+/**
+ * Returns the first position in [from, to) that satisfies `isReached`, or `to`. It searches by
+ * halving, so every later position must satisfy it too.
+ */
+export function findFirst(
+  from: number,
+  to: number,
+  isReached: (position: number) => boolean,
+): number {
+  let [low, high] = [from, to];
+  while (low < high) {
+    // A shift would overflow, because a position can exceed 32 bits.
+    const middle = Math.floor((low + high) / 2);
+    if (isReached(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

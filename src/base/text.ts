@@ -3,7 +3,7 @@ import { limits } from './limits.ts';
 /** Every JavaScript runtime has this, but the pure build has no type declaration for it. */
 declare const TextDecoder: new (
   label: string,
-  options?: { readonly fatal: boolean },
+  options?: { readonly fatal: boolean; readonly ignoreBOM?: boolean },
 ) => { decode(bytes: Uint8Array): string };
 
 /**
@@ -32,6 +32,16 @@ export const truncateForMessage = (text: string): string =>
 
 /** Reused, because creating a decoder costs as much as decoding a short string. */
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true });
+const exactDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** Decodes UTF-8 losslessly, with any byte order mark. Returns `null` if it is invalid. */
+export function decodeExactUtf8(bytes: Uint8Array): string | null {
+  try {
+    return exactDecoder.decode(bytes);
+  } catch {
+    return null;
+  }
+}
 
 /**
  * Decodes a text file as UTF-8, or as UTF-16 if it has that byte order mark. Returns `null` if it

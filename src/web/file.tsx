@@ -1,4 +1,4 @@
-import { formatByteSize } from '../base/index.ts';
+import { formatByteSize, formatDuration } from '../base/index.ts';
 import { etcdDirectory, etcdKeyToPath, isInEtcd } from '../core/paths/index.ts';
 import type { EtcdFacts } from '../server/api/web/page-types/index.ts';
 import { Body, type BodyFormat, type File, formatBody } from './body.tsx';
@@ -6,7 +6,7 @@ import { drafts } from './editing/drafts.ts';
 import { Editor } from './editing/editor.tsx';
 import { DirectoryActions, FileActions, focusDetails, type Page } from './editing/file-actions.tsx';
 import { formatEtcdKey } from './etcd-keys.ts';
-import { formatCount, formatDuration, formatNumber } from './format.ts';
+import { formatCount, formatNumber } from './format.ts';
 import { History } from './history.tsx';
 import { Link } from './link.tsx';
 import type { Model } from './model.ts';

@@ -3,6 +3,7 @@
 // modules, and it writes text from users to the page only as text.
 
 import { render } from 'preact';
+import { formatDuration } from '../base/index.ts';
 import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
 import { BannerLine } from './banner.tsx';
 import type { BodyFormat } from './body.tsx';
@@ -10,7 +11,7 @@ import { hideOverlaysIfSignedOut } from './editing/confirm.tsx';
 import { dropUnchangedDrafts } from './editing/drafts.ts';
 import { confirmSignOut, UnsavedFiles } from './editing/unsaved.tsx';
 import { DetailsPane } from './file.tsx';
-import { formatDuration, formatNumber } from './format.ts';
+import { formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
 import { isDirectory, Model, type OpenList } from './model.ts';

@@ -1,5 +1,6 @@
+import { formatDuration } from '../base/index.ts';
 import type { LiveStatus } from '../server/api/web/page-types/index.ts';
-import { formatCount, formatDuration, formatNumber, formatTimeAgo } from './format.ts';
+import { formatCount, formatNumber, formatTimeAgo } from './format.ts';
 import type { Link } from './stream.ts';
 
 /** After this long without contact with the leader, the node is partitioned or the leader is down. */

@@ -12,8 +12,6 @@ it.each([
   ['a final Ctrl-Z', Buffer.from(`${windows}\x1a`)],
   ['UTF-16LE', Buffer.from(`\ufeff${windows}`, 'utf16le')],
   ['UTF-16BE', Buffer.from(`\ufeff${windows}`, 'utf16le').swap16()],
-  ['UTF-16LE without a mark', Buffer.from(windows, 'utf16le')],
-  ['UTF-16BE without a mark', Buffer.from(windows, 'utf16le').swap16()],
 ])('decodes %s', (_, bytes) => {
   expect(decodeTextFile(bytes)).toEqual({ kind: 'text', text });
 });
@@ -21,7 +19,9 @@ it.each([
 it.each([
   [Buffer.from('a: 1\nb: é\n', 'latin1'), 2, 'Windows-1252'],
   [Buffer.concat([Buffer.from('a=1\n'), Buffer.from('b=2\n', 'utf16le')]), 2, 'mixes encodings'],
-  [Buffer.from('\ufeffab', 'utf16le').subarray(0, 5), 1, 'not valid UTF-16'],
+  [Buffer.from('\ufeffab', 'utf16le').subarray(0, 5), 1, 'damaged UTF-16'],
+  [Buffer.from('a: 1', 'utf16le'), 1, 'UTF-16 without a byte order mark'],
+  [Buffer.from('a: 1', 'utf16le').swap16(), 1, 'UTF-16 without a byte order mark'],
 ])('names the line and the cause for invalid text (%#)', (bytes, line, cause) => {
   expect(decodeTextFile(bytes)).toEqual({
     kind: 'invalid',

@@ -247,7 +247,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await etcd.leaseClient.leaseGrant({ ID: 0xabc123, TTL: 600 });
     await etcd.put(key).value('leased').lease(0xabc123);
     const [kv] = (await etcd.get(key).exec()).kvs;
-    await waitFor('.facts :text("abc123, TTL 10 min")');
+    await waitFor('.facts :text("abc123, TTL 10m0s")');
     const facts = await page.locator('.facts dd').allTextContents();
     expect(facts.slice(0, 3)).toEqual([kv.mod_revision, kv.create_revision, kv.version]);
     await waitFor(`.item[aria-selected=true] .rev :text-is("${kv.mod_revision}")`);

@@ -98,7 +98,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const { lease } = granted;
     node.apply({ kind: 'set', path: path('/config'), body: utf8('new'), guard: -1, lease });
     await waitForBody(page, 'new');
-    expect((await texts(page, '.facts dd')).at(-1)).toContain('9.0 s after each renewal');
+    expect((await texts(page, '.facts dd')).at(-1)).toContain('9s after each renewal');
     await page.waitForSelector('.history li[data-revision="5"] + li[data-revision="3"]');
     // A link to a file expands only its ancestors.
     await page.goto(`${at}/svc/web/2/`);
@@ -269,7 +269,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector('.banner.none', { state: 'attached' });
     node.age = 4000;
     await waitForBanner('This node cannot reach the leader');
-    expect(await textAt(page, '.age')).toMatch(/^4\.\d s old$/);
+    expect(await textAt(page, '.age')).toMatch(/^4(\.\d)?s old$/);
     node.age = null;
     await waitForBanner('This node is not ready: catching up');
     node.age = 0;
@@ -299,7 +299,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await textAt(page, '[data-slot="1"]')).toContain('empty');
     expect(await page.locator('svg[role=img]').count()).toBe(3);
     expect(await textAt(page, '.charts')).not.toContain('p99 under -');
-    expect(await textAt(page, '.backup')).toMatch(/Up to date.*3\.0 s ago/s);
+    expect(await textAt(page, '.backup')).toMatch(/Up to date.*3s ago/s);
     expect(await textAt(page, 'main')).toMatch(/uses 2.* of the memory quota of 1/);
     alarms.raise({ name: 'slot-empty', cause: 'slot 1 is empty', next: '`doozer promote ID`' });
     await page.waitForSelector('.alarms code:has-text("doozer promote ID")');

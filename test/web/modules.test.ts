@@ -22,7 +22,6 @@ import { formatExport } from '../../src/web/editing/export-json.ts';
 import {
   decodeBody,
   decodeText,
-  formatDuration,
   formatHex,
   formatJson,
   formatNumber,
@@ -54,16 +53,9 @@ test('pretty-prints valid JSON and returns null for anything else', () => {
   expect(formatJson('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
 });
 
-test('formats bytes, durations and numbers for display', () => {
+test('formats bytes and numbers for display', () => {
   const line = '000010  41                                               A';
   expect(formatHex(new Uint8Array(17).fill(65)).split('\n')[1]).toBe(line);
-  expect([80, 45_000, 600_000, 9e6, 9e8].map(formatDuration)).toEqual([
-    '0.1 s',
-    '45 s',
-    '10 min',
-    '3 h',
-    '10 d',
-  ]);
   expect([999, 1000, 1234567].map(formatNumber)).toEqual([
     '999',
     '1\u202f000',
@@ -190,7 +182,16 @@ test('reads each wire type of protobuf, and rejects malformed messages', () => {
     [1, 0x201n],
     [2, 2n ** 56n + 1n],
   ]);
-  for (const hex of ['08', '0880', '0a0261', '0d01', '0000', '0b', `08${'ff'.repeat(10)}01`])
+  for (const hex of [
+    '08',
+    '0880',
+    '0a0261',
+    '0d01',
+    '0000',
+    '0b',
+    '0a818080801061',
+    `08${'ff'.repeat(10)}01`,
+  ])
     expect(() => read(hex), hex).toThrow();
 });
 

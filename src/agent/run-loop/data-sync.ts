@@ -1,4 +1,5 @@
 import { ClusterError, getErrorCode, limits } from '../../base/index.ts';
+import { SerialQueue } from '../../io/async/index.ts';
 import {
   ChoiceNeeded,
   type DataPlan,
@@ -21,7 +22,6 @@ import type {
 import { OptionsCheck, type OptionsCheckDeps } from './options-check.ts';
 import { PreviousOptions, type PreviousOptionsDeps } from './previous-options.ts';
 import { RunRecords, type RunRecordsDeps } from './run-records.ts';
-import { SerialQueue } from './serial-queue.ts';
 
 export type DataSyncDeps = DataViewsDeps &
   OptionsCheckDeps & {

@@ -1,4 +1,5 @@
 // Maintains the record of the last run, on this machine and in the cluster.
+import { SerialQueue } from '../../io/async/index.ts';
 import {
   type ClusterRecord,
   findLastRun,
@@ -8,7 +9,6 @@ import {
 } from '../run-state/index.ts';
 import { type KeptData, type SaveName, toAddress } from './kept-data.ts';
 import type { PreviousOptions } from './previous-options.ts';
-import { SerialQueue } from './serial-queue.ts';
 
 /** The run's files in the cluster at one moment. */
 export type ClusterSnapshot = ClusterRecord & {

@@ -10,7 +10,7 @@ export { ChoiceNeeded, choiceNames, StoreEmpty } from './choices.ts';
 export type { SaveNumber } from './holder-saves.ts';
 export { isBehind } from './holder-saves.ts';
 export type { ClusterRecord, LastRun } from './last-run.ts';
-export { describeAge, findLastRun, findRestore, formatSpan, parseLastRun } from './last-run.ts';
+export { describeAge, findLastRun, findRestore, parseLastRun } from './last-run.ts';
 export { isLeaseAbove, leaseFractions, mayResumeLock } from './lease.ts';
 export type { GivenStore } from './options.ts';
 export { commandStore, findOptionMismatch, isStoreOf } from './options.ts';

@@ -1,4 +1,4 @@
-import { isRecord, parseRecord } from '../../base/index.ts';
+import { formatDuration, isRecord, parseRecord } from '../../base/index.ts';
 
 /** The record of the latest start of a program that has data. The cluster and each machine store it. */
 export type LastRun = {
@@ -128,11 +128,4 @@ export function parseLastRun(text: string): LastRun | null {
 
 /** Describes the age of a save, as in "40 s old". */
 export const describeAge = (savedAtMs: number | null, wallMs: number): string =>
-  savedAtMs === null ? 'of unknown age' : `${formatSpan(Math.max(0, wallMs - savedAtMs))} old`;
-
-export function formatSpan(ms: number): string {
-  const seconds = Math.ceil(ms / 1000);
-  if (seconds < 600) return `${seconds} s`;
-  const minutes = Math.ceil(seconds / 60);
-  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
-}
+  savedAtMs === null ? 'of unknown age' : `${formatDuration(Math.max(0, wallMs - savedAtMs))} old`;

@@ -1,6 +1,6 @@
-import { backoffMs, limits } from '../../base/index.ts';
+import { backoffMs, formatDuration, limits } from '../../base/index.ts';
 import { advance } from './advance.ts';
-import { findLastRun, formatSpan } from './last-run.ts';
+import { findLastRun } from './last-run.ts';
 import { planStart, type StartFacts } from './plan-start.ts';
 import {
   cancelSave,
@@ -147,7 +147,7 @@ function onCluster(run: Draft, id: string | null): void {
   if (id !== (run.newCluster?.id ?? run.cluster ?? id)) {
     log(
       run,
-      `the cluster was replaced, so ${config.name} waits for the leases of the old one to expire (${formatSpan(longestLeaseMs)})`,
+      `the cluster was replaced, so ${config.name} waits for the leases of the old one to expire (${formatDuration(longestLeaseMs)})`,
     );
     run.newCluster = { id, sinceMs: nowMs };
   }
@@ -194,7 +194,7 @@ function updateUnsavedWait(run: Draft, { cluster, known }: StartFacts): boolean 
   const wait = run.unsavedWait?.id === id ? run.unsavedWait : { id, sinceMs: nowMs, isOver: false };
   const isOver = nowMs - wait.sinceMs >= config.unsavedWaitMs;
   if (isOver && !wait.isOver) {
-    const span = formatSpan(config.unsavedWaitMs);
+    const span = formatDuration(config.unsavedWaitMs);
     log(run, `${last.host} has not saved its changes within ${span} (--unsaved-wait)`);
   }
   run.unsavedWait = { ...wait, isOver };

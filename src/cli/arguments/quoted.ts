@@ -1,5 +1,4 @@
-import { escapeControls, utf8 } from '../../base/index.ts';
-import { decodeExactUtf8 } from '../output/output.ts';
+import { decodeExactUtf8, escapeControls, utf8 } from '../../base/index.ts';
 
 /*
  * Quoting for byte strings. Text appears as is, with the escapes \" \\ \n \r \t, and \xNN for other

@@ -1,7 +1,12 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterError, formatShellCommand, getErrorCode } from '../../base/index.ts';
+import {
+  ClusterError,
+  decodeExactUtf8,
+  formatShellCommand,
+  getErrorCode,
+} from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import { compareDocuments, formatDifferences } from '../../core/documents/index.ts';
@@ -13,7 +18,6 @@ import { checkWithPrograms } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { decodeExactUtf8 } from '../output/output.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
 
 export const edit = defineCommand({

@@ -1,20 +1,15 @@
 // A stored document keeps its line ends and its byte order mark. UTF-16 becomes UTF-8, which is all
 // that `doozer edit` and the web view can show.
-import { utf8 } from '../../base/index.ts';
+import { decodeExactUtf8, utf8 } from '../../base/index.ts';
 import { decodeDocument } from '../../core/documents/index.ts';
-import { decodeExactUtf8 } from '../output/output.ts';
-
-/** UTF-16 without a byte order mark can be valid UTF-8, but then has zero bytes. */
-const decodeIfUtf8 = (body: Uint8Array): string | null =>
-  body.includes(0) ? null : decodeExactUtf8(body);
 
 /** Returns what to store for a valid local file. */
 export const toStoredBody = (bytes: Uint8Array): Uint8Array =>
-  decodeIfUtf8(bytes) === null ? utf8(decodeDocument(bytes)) : bytes;
+  decodeExactUtf8(bytes) === null ? utf8(decodeDocument(bytes)) : bytes;
 
 /** Returns `body` with the lines in which `edited` differs from its decoded text. */
 export function encodeEdit(body: Uint8Array, edited: string): Uint8Array {
-  const stored = decodeIfUtf8(body);
+  const stored = decodeExactUtf8(body);
   if (stored === null) return utf8(edited);
   const [, mark = '', rest = ''] = /^(\ufeff*)(.*)$/s.exec(stored) ?? [];
   const storedLines = rest.split(/(?<=\n|\r(?!\r?\n))/);

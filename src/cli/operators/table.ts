@@ -1,4 +1,4 @@
-import { escapeControls } from '../../base/index.ts';
+import { escapeControls, formatDuration } from '../../base/index.ts';
 
 /** Formats rows as aligned columns, two spaces apart. The last column is not padded. */
 export function formatTable(cells: readonly (readonly string[])[]): string {
@@ -18,16 +18,6 @@ export function formatTable(cells: readonly (readonly string[])[]): string {
   return rows.map((row) => `${line(row)}\n`).join('');
 }
 
-/**
- * Formats an elapsed time with at most two units. A negative time, which clock skew can cause,
- * prints as 0s.
- */
-export function formatElapsed(ms: number | null): string {
-  if (ms === null) return '-';
-  const seconds = Math.max(0, Math.floor(ms / 1000));
-  if (seconds < 60) return `${seconds}s`;
-  if (seconds < 3600) return `${Math.floor(seconds / 60)}m${seconds % 60}s`;
-  if (seconds < 86_400)
-    return `${Math.floor(seconds / 3600)}h${Math.floor((seconds % 3600) / 60)}m`;
-  return `${Math.floor(seconds / 86_400)}d${Math.floor((seconds % 86_400) / 3600)}h`;
-}
+/** Formats an elapsed time in whole seconds. An unknown one is `-`. */
+export const formatElapsed = (ms: number | null): string =>
+  ms === null ? '-' : formatDuration(ms - (ms % 1000));

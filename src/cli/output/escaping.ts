@@ -1,4 +1,4 @@
-import { escapeControls } from '../../base/index.ts';
+import { decodeUtf8, escapeControls } from '../../base/index.ts';
 import { maskSecretsInMessage } from '../../core/secrets/index.ts';
 import type { Terminal } from '../terminal.ts';
 
@@ -15,7 +15,7 @@ export function withEscapedOutput(terminal: Terminal): Terminal {
     write: (output) => {
       if (typeof output === 'string') return terminal.write(escapeControls(output, layout));
       if (terminal.isOutputTty !== true) return terminal.write(output);
-      const text = new TextDecoder().decode(output).replaceAll('\r\n', '\n');
+      const text = decodeUtf8(output).replaceAll('\r\n', '\n');
       return terminal.write(escapeControls(text, layout));
     },
     printError: (line) => terminal.printError(escapeControls(maskSecretsInMessage(line), layout)),

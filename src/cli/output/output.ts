@@ -7,21 +7,9 @@ export type Json =
   | readonly Json[]
   | { readonly [key: string]: Json };
 
+import { decodeExactUtf8 } from '../../base/index.ts';
+
 export const jsonLine = (value: Json): string => `${JSON.stringify(value)}\n`;
-
-const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/**
- * Decodes bytes losslessly, keeping any byte order mark. Returns `null` if they are not valid
- * UTF-8.
- */
-export function decodeExactUtf8(bytes: Uint8Array): string | null {
-  try {
-    return utf8Text.decode(bytes);
-  } catch {
-    return null;
-  }
-}
 
 /**
  * Encodes bytes as a JSON field: text under `name` if they are UTF-8, and otherwise base64 under

@@ -1,4 +1,10 @@
-import { errorMessage, type LeaseId, type Revision, toExportText } from '../../base/index.ts';
+import {
+  decodeUtf8,
+  errorMessage,
+  type LeaseId,
+  type Revision,
+  toExportText,
+} from '../../base/index.ts';
 import type { NativeEvent, NativeFile, WrittenBy } from '../../protocol/native/index.ts';
 
 /** `Buffer` if the program has Node's type definitions, otherwise `Uint8Array`. */
@@ -15,7 +21,7 @@ export abstract class BodyReader {
 
   /** Decodes the body as UTF-8, without a byte order mark. */
   text(): string {
-    return new TextDecoder().decode(this.body);
+    return decodeUtf8(this.body);
   }
 
   /** Parses the body as JSON. @throws SyntaxError if it is not valid JSON. */

@@ -18,7 +18,7 @@ export const documentEndings = [...formatByEnding.keys()].join(', ').replace(/,(
 export const formatOfDocument = (path: string): DocumentFormat | null =>
   formatByEnding.get(path.slice(path.lastIndexOf('.')).toLowerCase()) ?? null;
 
-/** Returns the text of a file in any common encoding, with line feeds. @throws DocumentError */
+/** Returns the text of a file, with line feeds. @throws DocumentError */
 export function decodeDocument(body: Uint8Array): string {
   const decoded = decodeTextFile(body);
   if (decoded.kind === 'invalid') throw new DocumentError(decoded.line, decoded.reason);

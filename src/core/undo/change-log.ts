@@ -1,5 +1,5 @@
 // The list of changes that the command and the web view show: what each was, and whether it is undone.
-import { formatChangeReference, undoActions } from '../../base/index.ts';
+import { findFirst, formatChangeReference, undoActions } from '../../base/index.ts';
 import { type Change, ChangeGrouper, formatChangeName, formatRange } from './grouper.ts';
 import { type Intent, readIntent } from './intent.ts';
 import type { WriteRecord } from './record.ts';
@@ -84,13 +84,7 @@ function stackWrites(writes: readonly Write[]): Set<Write> {
 
 /** Returns the position of the first write from `revision` on, but at most `end`. */
 function findFirstFrom(writes: readonly Write[], revision: number, end: number): number {
-  let [low, high] = [0, end];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((writes[middle]?.revision ?? revision) >= revision) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+  return findFirst(0, end, (i) => (writes[i]?.revision ?? revision) >= revision);
 }
 
 /** Returns the value for `--change` of what a change undoes, or `null` if there is none or it is unknown. */

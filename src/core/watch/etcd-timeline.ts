@@ -1,4 +1,4 @@
-import { type ChangeLabel, must, Ring } from '../../base/index.ts';
+import { type ChangeLabel, findFirst, must, Ring } from '../../base/index.ts';
 import {
   type Author,
   type Authorship,
@@ -60,14 +60,12 @@ export class EtcdTimeline {
 
   /** Returns the first etcd revision that ends after `treeRevision`. It may be the next future one. */
   findFirstAfter(treeRevision: number): number {
-    let { firstIndex: low, endIndex: high } = this.#treeRevisions;
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (must(this.#treeRevisions.at(middle), 'the timeline must have no gaps') > treeRevision)
-        high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    const revisions = this.#treeRevisions;
+    return findFirst(
+      revisions.firstIndex,
+      revisions.endIndex,
+      (i) => must(revisions.at(i), 'the timeline must have no gaps') > treeRevision,
+    );
   }
 
   /** `saved` must end at the etcd revision of `state`. */

@@ -1,4 +1,4 @@
-import { appended, must, type Revision, Ring } from '../../base/index.ts';
+import { appended, findFirst, must, type Revision, Ring } from '../../base/index.ts';
 import {
   type EtcdFile,
   FileMap,
@@ -137,14 +137,10 @@ export class PastViews {
 
   /** Returns the position of the last stored view that starts at or before `revision`. */
   #findPosition(revision: number): number {
-    let low = this.#storedViews.firstIndex;
-    let high = this.#storedViews.endIndex;
-    while (high - low > 1) {
-      const middle = Math.floor((low + high) / 2);
-      if (this.#storedAt(middle).firstRevision <= revision) low = middle;
-      else high = middle;
-    }
-    return low;
+    const { firstIndex, endIndex } = this.#storedViews;
+    return (
+      findFirst(firstIndex + 1, endIndex, (i) => this.#storedAt(i).firstRevision > revision) - 1
+    );
   }
 
   #storedAt(nth: number): StoredView {

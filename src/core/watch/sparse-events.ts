@@ -1,4 +1,4 @@
-import { assert, must, Ring, type WriteSource } from '../../base/index.ts';
+import { assert, findFirst, must, Ring, type WriteSource } from '../../base/index.ts';
 import type { StoredEvent } from '../tree/index.ts';
 import { type BusyGap, BusyGaps, type SourcedEvent } from './busy-gaps.ts';
 
@@ -56,13 +56,8 @@ export class SparseEvents {
 
   /** Returns the index of the first event after `revision`, or else `endIndex`. */
   findFirstAfter(revision: number): number {
-    let { firstIndex: low, endIndex: high } = this.#events;
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (this.#revisionAt(middle) > revision) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    const { firstIndex, endIndex } = this.#events;
+    return findFirst(firstIndex, endIndex, (i) => this.#revisionAt(i) > revision);
   }
 
   push(event: StoredEvent, source: WriteSource | undefined, bytes: number): void {

@@ -62,8 +62,9 @@ async function readCaBundle(env: Env, profile: AwsProfile): Promise<string | nul
       throw invalid(`the file cannot be read (${error.code})`);
     },
   );
-  // Comments between the certificates may be in any encoding.
-  const text = decodeText(bytes) ?? bytes.toString('latin1');
+  const text = decodeText(bytes);
+  if (text === null)
+    throw invalid('it is not in UTF-8; convert it, or remove the text between the certificates');
   if (!text.includes('-----BEGIN CERTIFICATE-----'))
     throw invalid('it contains no certificate in PEM format');
   return text;

@@ -1,6 +1,6 @@
 // Temporary files for commands, which must work on a machine that has no usable directory for them.
 import { statfsSync } from 'node:fs';
-import { assert, ClusterError, formatByteSize, limits, must } from '../../base/index.ts';
+import { assert, ClusterError, findFirst, formatByteSize, limits, must } from '../../base/index.ts';
 import type { Disk, DiskFile, FileRange } from '../interfaces/index.ts';
 import { systemErrorCode } from './failure.ts';
 import { memoryLimits } from './memory.ts';
@@ -133,12 +133,8 @@ class TemporaryFile implements DiskFile {
 
   /** Returns the chunks of a range, in order. */
   locate(position: number, length: number): Extent['data'][] {
-    let [low, high] = [0, this.#extents.length];
-    while (high - low > 1) {
-      const middle = (low + high) >>> 1;
-      if ((this.#extents[middle]?.start ?? 0) <= position) low = middle;
-      else high = middle;
-    }
+    let low =
+      findFirst(1, this.#extents.length, (i) => (this.#extents[i]?.start ?? 0) > position) - 1;
     const chunks: Extent['data'][] = [];
     const end = Math.min(position + length, this.#sizeBytes);
     for (let at = position; at < end; low++) {

@@ -32,14 +32,18 @@ const readSignature = (fd: number): string => {
 };
 
 /**
- * Normalises a PEM file. The text around the blocks may be in any encoding. OpenSSL only recognises
- * a block at the start of a line, so this strips whitespace and byte order marks, of which
- * concatenated files can have several.
+ * Normalises a PEM file. OpenSSL only recognises a block at the start of a line, so this strips
+ * whitespace and byte order marks, of which concatenated files can have several.
  */
-const pemText = (bytes: Buffer): string =>
-  (decodeText(bytes) ?? bytes.toString('latin1'))
-    .replaceAll(/\ufeff|\u00ef\u00bb\u00bf/g, '')
-    .replaceAll(/^[^\S\r\n]+|[^\S\r\n]+$/gm, '');
+function pemText(bytes: Buffer, path: string): string {
+  const text = decodeText(bytes);
+  if (text === null)
+    throw tlsFileError(
+      path,
+      'expected PEM text in UTF-8; convert a DER file, or remove comments in another encoding',
+    );
+  return text.replaceAll('\ufeff', '').replaceAll(/^[^\S\r\n]+|[^\S\r\n]+$/gm, '');
+}
 
 /** @throws ERR_BAD_ARGUMENT with the path and the reason. */
 function readSmallFile(path: string): Buffer {
@@ -76,14 +80,14 @@ function toReadError(path: string, error: unknown): ClusterError {
  */
 export function readTlsFiles(files: TlsFiles): TlsFileContents {
   const read = (path: string | undefined) =>
-    path === undefined ? null : { path, text: pemText(readSmallFile(path)) };
+    path === undefined ? null : { path, text: pemText(readSmallFile(path), path) };
   return { ca: read(files.caFile), cert: read(files.certFile), key: read(files.keyFile) };
 }
 
 /** Returns the DER of each list in a PEM or DER file. @throws ERR_BAD_ARGUMENT */
 export function readRevocationLists(path: string): Uint8Array[] {
   const bytes = readSmallFile(path);
-  const blocks = [...pemText(bytes).matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)];
+  const blocks = [...(decodeText(bytes) ?? '').matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)];
   return blocks.length === 0 ? [bytes] : blocks.map(([, text = '']) => Buffer.from(text, 'base64'));
 }
 

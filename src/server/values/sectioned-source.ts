@@ -1,4 +1,4 @@
-import { concatBytes, must } from '../../base/index.ts';
+import { concatBytes, findFirst, must } from '../../base/index.ts';
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
 
 /** A part of a snapshot that is built as a whole when a reader reaches it. */
@@ -50,13 +50,7 @@ export class SectionedSource implements SnapshotSource {
   };
 
   #findSection(position: number): number {
-    let [low, high] = [0, this.#starts.length - 1];
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if ((this.#starts[middle] as number) <= position) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    return findFirst(1, this.#starts.length, (i) => (this.#starts[i] as number) > position) - 1;
   }
 
   async #getSection(nth: number): Promise<Uint8Array> {

@@ -9,6 +9,7 @@ import {
   term,
 } from '../../base/index.ts';
 import type { HardState, Position } from '../../core/raft/index.ts';
+import { SerialQueue } from '../../io/async/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
 import { createFile, findDifference, openExisting, withFile, writeAtomically } from './files.ts';
@@ -16,7 +17,6 @@ import { unwrapEnvelope, wrapInEnvelope } from './format/envelope.ts';
 import { encodeFlag, encodePosition, encodeText, encodeU64 } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { ReportDamage } from './monitor/file-monitor.ts';
-import { TaskQueue } from './monitor/task-queue.ts';
 import { type Damage, dataLostError, decodeVerified } from './recovery/corrupt.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
 
@@ -54,7 +54,7 @@ type LoadedHardState = {
  */
 export class HardStateFile {
   #file: DiskFile;
-  readonly #queue = new TaskQueue();
+  readonly #queue = new SerialQueue();
   readonly #nodeId: NodeId;
   readonly #latestSlotIndex: 0 | 1;
   #generation: number;

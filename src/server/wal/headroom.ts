@@ -3,7 +3,9 @@
 //
 // A failed write is repeated, because the caller still has its bytes. A failed sync never is: the
 // kernel may have dropped the pages, so the process exits and recovery rewrites them.
+
 import { isDiskFull } from '../../base/index.ts';
+import { SerialQueue } from '../../io/async/index.ts';
 import type { Clock, Disk, DiskFile, Logger, OpenMode } from '../../io/interfaces/index.ts';
 import { noSpaceError, parentDirectory } from './files.ts';
 import {
@@ -13,7 +15,6 @@ import {
   takeoverCopyPath,
 } from './format/layout.ts';
 import { createHeadroomFile, holdsSpace, listHeadroomFiles } from './headroom-files.ts';
-import { TaskQueue } from './monitor/task-queue.ts';
 import { removeExpendableFile } from './startup-space.ts';
 
 /** The files that only a start may delete. The others cover twice the largest sync. */
@@ -56,7 +57,7 @@ export class Headroom {
   readonly disk: Disk;
   readonly #deps: HeadroomDeps;
   /** A release must wait for a file that is being created, which may have taken the last space. */
-  readonly #queue = new TaskQueue();
+  readonly #queue = new SerialQueue();
   /** `null` until the files are listed again. */
   #releasedCount: number | null = null;
   #isDepleted = false;

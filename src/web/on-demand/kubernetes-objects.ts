@@ -2,6 +2,7 @@
 // tools/generate/kubernetes-schemas.mjs generates the schemas from Kubernetes' API definitions (Apache 2.0).
 
 import { stringify } from 'yaml';
+import { decodeUtf8 } from '../../base/index.ts';
 import fieldTable from './kubernetes-schemas.json' with { type: 'json' };
 import { decodeMessage, type Field, type Message, readFields, type Schemas } from './protobuf.ts';
 
@@ -79,8 +80,7 @@ function decodeEnvelope(bytes: Uint8Array) {
 
 /** Decodes protobuf or JSON, and like kubectl omits `managedFields`. Throws if the object is malformed. */
 export function decodeObject(bytes: Uint8Array, encoding: 'protobuf' | 'json'): Message {
-  const object =
-    encoding === 'json' ? parseJson(new TextDecoder().decode(bytes)) : decodeEnvelope(bytes);
+  const object = encoding === 'json' ? parseJson(decodeUtf8(bytes)) : decodeEnvelope(bytes);
   delete object.metadata?.managedFields;
   const { apiVersion, kind, metadata } = object;
   return { apiVersion, kind, metadata, ...object };

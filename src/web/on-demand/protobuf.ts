@@ -1,5 +1,6 @@
 // Decodes protobuf into plain objects. A field that the schemas lack is shown under its number.
 
+import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import { decodeText } from '../format.ts';
 
 /** A field without a shape is always encoded, so its zero value means that it is not set. */
@@ -14,35 +15,24 @@ export type Schemas = {
 };
 
 const depthMax = 40;
-const wireTypes = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 
 /** Returns the fields of a message in their encoded order. Throws if it is malformed. */
 export function readFields(bytes: Uint8Array) {
-  let at = 0;
-  const readBytes = (length: number): Uint8Array => {
-    if (length > bytes.length - at) throw new Error('the message is truncated');
-    at += length;
-    return bytes.subarray(at - length, at);
-  };
-  const readFixed = (length: number): bigint =>
-    readBytes(length).reduceRight((value, byte) => (value << 8n) | BigInt(byte), 0n);
-  const readVarint = (): bigint => {
-    for (let value = 0n, shift = 0n; shift < 70n; shift += 7n) {
-      const byte = readFixed(1);
-      value |= (byte & 0x7fn) << shift;
-      if (byte < 0x80n) return value;
-    }
-    throw new Error('a number is too long');
+  const reader = new BinaryReader(bytes);
+  const readBytes = (): Uint8Array => {
+    // The library's `bytes` would read a length of 2^32 + 1 as 1.
+    const length = Number(reader.uint64());
+    reader.pos += length;
+    if (reader.pos > reader.len) throw new Error('the message is truncated');
+    return bytes.subarray(reader.pos - length, reader.pos);
   };
   const fields: [number, bigint | Uint8Array][] = [];
-  while (at < bytes.length) {
-    const tag = readVarint();
-    const [number, type] = [Number(tag >> 3n), Number(tag & 7n)];
-    if (number === 0 || number >= 2 ** 29) throw new Error('a field has an invalid number');
-    if (type === wireTypes.varint) fields.push([number, BigInt.asIntN(64, readVarint())]);
-    else if (type === wireTypes.fixed64) fields.push([number, readFixed(8)]);
-    else if (type === wireTypes.fixed32) fields.push([number, readFixed(4)]);
-    else if (type === wireTypes.bytes) fields.push([number, readBytes(Number(readVarint()))]);
+  while (reader.pos < reader.len) {
+    const [number, type] = reader.tag();
+    if (type === WireType.Varint) fields.push([number, BigInt(reader.int64())]);
+    else if (type === WireType.Bit64) fields.push([number, BigInt(reader.fixed64())]);
+    else if (type === WireType.Bit32) fields.push([number, BigInt(reader.fixed32())]);
+    else if (type === WireType.LengthDelimited) fields.push([number, readBytes()]);
     else throw new Error(`field ${number} has the unsupported wire type ${type}`);
   }
   return fields;

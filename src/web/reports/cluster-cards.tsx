@@ -1,7 +1,7 @@
 // The backup, memory, programs and clients of the Cluster page.
-import { formatByteSize } from '../../base/index.ts';
+import { formatByteSize, formatDuration } from '../../base/index.ts';
 import type { ClusterFacts } from '../../server/api/web/page-types/index.ts';
-import { formatCount, formatDuration, formatNumber } from '../format.ts';
+import { formatCount, formatNumber } from '../format.ts';
 import { formatHolder } from './locks.tsx';
 import {
   formatAge,

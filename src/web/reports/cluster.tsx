@@ -1,15 +1,10 @@
+import { formatDuration } from '../../base/index.ts';
 import type {
   ClusterFacts,
   MemberFacts,
   TimelineEntry,
 } from '../../server/api/web/page-types/index.ts';
-import {
-  formatCount,
-  formatDuration,
-  formatMillis,
-  formatNumber,
-  formatTimeAgo,
-} from '../format.ts';
+import { formatCount, formatMillis, formatNumber, formatTimeAgo } from '../format.ts';
 import type { Model } from '../model.ts';
 import { renderAccess } from './access-card.tsx';
 import { Chart } from './chart.tsx';

@@ -1,10 +1,12 @@
 // The pages for all leases, and for the files of one.
+
 import type { ComponentChildren } from 'preact';
+import { formatDuration } from '../../base/index.ts';
 import type { LeaseRow, ReportName } from '../../server/api/web/page-types/index.ts';
 import { callApi } from '../api.ts';
 import { confirmAction } from '../editing/confirm.tsx';
 import { formatPath } from '../etcd-keys.ts';
-import { formatCount, formatDuration, formatNumber } from '../format.ts';
+import { formatCount, formatNumber } from '../format.ts';
 import { toUrl } from '../paths.ts';
 import { canWriteAnything } from '../session.ts';
 import {

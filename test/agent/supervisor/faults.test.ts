@@ -201,7 +201,7 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     await site.startNewEpoch('node');
     // A backup may lack the lock of a holder that is still running.
     await client.revoke(lease.id);
-    await a.logs('waits for the leases of the old one to expire (300 s)');
+    await a.logs('waits for the leases of the old one to expire (5m0s)');
     expect(site.startCount).toBe(0);
   });
 

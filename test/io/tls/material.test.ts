@@ -59,10 +59,12 @@ describe('TLS files', () => {
     const files = {
       certFile: saved('node', (pem) => Buffer.from(`\ufeff${pem.replaceAll('\n', ' \r\n')}`)),
       keyFile: saved('node-key', (pem) => Buffer.from(`\ufeff${pem}`, 'utf16le')),
-      // Two concatenated files: a comment in Latin-1, then a certificate with a byte order mark.
-      caFile: saved('ca', (pem) => Buffer.from(`# f\xfcr uns\n\xef\xbb\xbf${pem}`, 'latin1')),
+      // Two concatenated files: a comment, then a certificate with a byte order mark.
+      caFile: saved('ca', (pem) => Buffer.from(`# für uns\n\ufeff${pem}`)),
     };
     expect(validate(readTlsFiles(files))).toBe('fine');
+    const caFile = saved('ca', (pem) => Buffer.from(`# für uns\n${pem}`, 'latin1'));
+    expect(() => readTlsFiles({ caFile })).toThrow('expected PEM text in UTF-8');
     rmSync(directory, { recursive: true });
   });
 

@@ -1,6 +1,6 @@
 // Decides which save to load when the newest one may be inconsistent.
-import { limits } from '../../../base/index.ts';
-import { ChoiceNeeded, formatSpan, type OperatorAnswers } from '../../run-state/index.ts';
+import { formatDuration, limits } from '../../../base/index.ts';
+import { ChoiceNeeded, type OperatorAnswers } from '../../run-state/index.ts';
 import { readBaseSave } from './holders.ts';
 import { readSaveManifest, type SaveSource } from './load.ts';
 import { holderName, holderSavesPrefix, parseHolder } from './names.ts';
@@ -41,11 +41,11 @@ export async function selectSave(
   }
   const { asOf, name } = consistent.fallback;
   const lostMs = Math.abs(Date.parse(manifest.savedAt) - Date.parse(asOf));
-  const lost = `at least ${formatSpan(lostMs)} of changes`;
+  const lost = `at least ${formatDuration(lostMs)} of changes`;
   if (!(lostMs <= limits.keptRollbackMsMax)) {
     const effect = `load the consistent save of ${asOf} and lose ${lost}`;
     const options = [{ choice: 'consistent', effect } as const, takeNewest];
-    const message = `${problem}, and the last consistent one is ${formatSpan(lostMs)} older`;
+    const message = `${problem}, and the last consistent one is ${formatDuration(lostMs)} older`;
     if (new ChoiceNeeded(message, { id, options }).getChoiceOrThrow(answers) === 'newest') {
       return { ...useNewest, fallback: consistent.fallback };
     }

@@ -1,7 +1,7 @@
+import { crc32 } from 'node:zlib';
 import { noBytes } from '../../../base/index.ts';
 import type { Scan } from '../scans.ts';
 import { ByteWriter } from '../snapshot/bytes.ts';
-import { crc32 } from '../snapshot/crc32.ts';
 import { mixBytes } from '../snapshot/digest.ts';
 import { StoredFile } from '../storage/stored.ts';
 import { positionAfter } from './ranges.ts';
@@ -25,7 +25,7 @@ export function* scanEtcdHash(etcd: EtcdState, revision: number): Scan<number> {
     scratch.clear();
     scratch.int32(hash);
     scratch.int32(mixKey(kv).a);
-    scratch.int32(isOnDisk ? file.checksum : crc32(file?.body ?? noBytes));
+    scratch.int32(isOnDisk ? file.checksum : crc32(file?.body ?? noBytes) | 0);
     hash = scratch.withBuffer(mixBytes).a;
     cost += 2 + ((kv.key.length + (isOnDisk ? 0 : kv.length)) >>> 8);
     if (cost < costPerStep) continue;

@@ -1,4 +1,4 @@
-import { KeySearch } from '../../../base/index.ts';
+import { findFirst, KeySearch } from '../../../base/index.ts';
 import { largePartBytes } from '../storage/large-values.ts';
 import type { KeyTree } from './key-tree.ts';
 import type { EtcdVersion } from './version.ts';
@@ -216,15 +216,11 @@ export class EtcdHistory {
     if (this.startPosition === this.endPosition) return this.endPosition;
     const nth = this.#findChunk(({ versions }) => (versions[0]?.modRevision ?? 0) < revision);
     const { firstPosition, versions } = this.#list.chunks[nth] as ChangeChunk;
-    let low = Math.max(firstPosition, this.startPosition);
-    let high = this.#chunkEnd(nth);
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((versions[middle - firstPosition] as EtcdVersion).modRevision < revision)
-        low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return findFirst(
+      Math.max(firstPosition, this.startPosition),
+      this.#chunkEnd(nth),
+      (at) => (versions[at - firstPosition] as EtcdVersion).modRevision >= revision,
+    );
   }
 
   /**
@@ -328,13 +324,6 @@ export class EtcdHistory {
   /** Returns the index of the last chunk that satisfies `isEarly`, or 0 if none does. */
   #findChunk(isEarly: (chunk: ChangeChunk) => boolean): number {
     const { chunks } = this.#list;
-    let low = 0;
-    let high = chunks.length;
-    while (high - low > 1) {
-      const middle = (low + high) >>> 1;
-      if (isEarly(chunks[middle] as ChangeChunk)) low = middle;
-      else high = middle;
-    }
-    return low;
+    return findFirst(1, chunks.length, (nth) => !isEarly(chunks[nth] as ChangeChunk)) - 1;
   }
 }

@@ -1,3 +1,4 @@
+import { findFirst } from '../../../base/index.ts';
 import type { EtcdKeyRange } from './types.ts';
 
 /** Keys have one character per byte, so U+0100 follows them all. */
@@ -50,12 +51,6 @@ export class RangeSet {
   }
 
   #countBoundsUpTo(key: string): number {
-    let [low, high] = [0, this.#bounds.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#bounds[middle] as string) <= key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return findFirst(0, this.#bounds.length, (i) => (this.#bounds[i] as string) > key);
   }
 }

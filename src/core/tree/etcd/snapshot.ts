@@ -1,10 +1,10 @@
 // The etcd index in a snapshot. docs/internals/snapshot-format.md specifies the records.
 
+import { crc32 } from 'node:zlib';
 import { decodeAsciiRange, leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
 import { loadEtcdAuth } from '../auth/files.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
-import { crc32 } from '../snapshot/crc32.ts';
 import { addDigests, DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
 import {
   type DecoderValues,

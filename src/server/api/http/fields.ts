@@ -1,3 +1,4 @@
+import { decodeExactUtf8 } from '../../../base/index.ts';
 import {
   type NativeEvent,
   type NativeFile,
@@ -5,15 +6,11 @@ import {
   writtenByField,
 } from '../../../protocol/native/index.ts';
 
-const utf8Text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
 /** Formats bytes as a JSON field: `body` if they are valid UTF-8, otherwise `bodyBase64`. */
 export function formatBodyField(bytes: Uint8Array): string {
-  try {
-    return `"body":${JSON.stringify(utf8Text.decode(bytes))}`;
-  } catch {
-    return `"bodyBase64":"${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')}"`;
-  }
+  const text = decodeExactUtf8(bytes);
+  if (text !== null) return `"body":${JSON.stringify(text)}`;
+  return `"bodyBase64":"${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')}"`;
 }
 
 /** Formats the author as a JSON field with a leading comma. Empty if the author is unknown. */

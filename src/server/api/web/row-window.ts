@@ -1,3 +1,4 @@
+import { findFirst } from '../../../base/index.ts';
 import type { ListChanges, Listing, ListRow, RemainingRows } from './messages.ts';
 
 /** A sorted, bounded set of rows that tracks its changes since the last message. */
@@ -121,12 +122,7 @@ export class RowWindow {
   }
 
   #findIndex(name: string): number {
-    let [low, high] = [0, this.#sortedNames.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#compare(this.#sortedNames[middle] ?? '', name) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    const names = this.#sortedNames;
+    return findFirst(0, names.length, (i) => this.#compare(names[i] ?? '', name) >= 0);
   }
 }

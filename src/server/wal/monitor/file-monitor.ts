@@ -1,9 +1,8 @@
 import { isDiskFull, limits } from '../../../base/index.ts';
-import { repeat } from '../../../io/async/index.ts';
+import { repeat, SerialQueue } from '../../../io/async/index.ts';
 import type { Clock, DiskLock, Logger, Timer } from '../../../io/interfaces/index.ts';
 import { isFileMissing } from '../files.ts';
 import type { Damage } from '../recovery/corrupt.ts';
-import { TaskQueue } from './task-queue.ts';
 
 export type ReportDamage = (damage: Damage) => void;
 
@@ -30,7 +29,7 @@ const settlePollMs = 100;
  */
 export class FileMonitor {
   readonly #deps: FileMonitorDeps;
-  readonly #passes = new TaskQueue();
+  readonly #passes = new SerialQueue();
   #damagedSinceMs = new Map<string, number>();
   #timer: Timer | null = null;
   #isStopped = false;

@@ -1,15 +1,15 @@
+import { SerialQueue } from '../../../io/async/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
 import { findDifference, withFile, writeAtomically } from '../files.ts';
 import { dataDirNames, stagingPath } from '../format/layout.ts';
 import { tryRead, unreadable } from '../recovery/unreadable.ts';
 import type { FileCheck } from './file-monitor.ts';
-import { TaskQueue } from './task-queue.ts';
 
 /** Retains the contents of files that only a start reads, in order to write them again. */
 export class SmallFiles {
   readonly #disk: Disk;
   readonly #contents = new Map<string, Uint8Array>();
-  readonly #queue = new TaskQueue();
+  readonly #queue = new SerialQueue();
 
   constructor(disk: Disk) {
     this.#disk = disk;

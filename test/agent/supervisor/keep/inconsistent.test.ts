@@ -44,7 +44,7 @@ async function withInconsistentSaves(...delaysMs: number[]) {
 it('loads a recent consistent save if the newest save is inconsistent, and logs how much time was lost', async () => {
   const { folder } = await withInconsistentSaves(60_000, 60_000);
   const there = folder('there');
-  expect(await there.start()).toContain('120 s of changes are LOST');
+  expect(await there.start()).toContain('2m0s of changes are LOST');
   expect(contents(there.root)).toBe('consistent');
 });
 
@@ -66,7 +66,7 @@ it.each([
     const { folder } = await withInconsistentSaves(ms, ms, ms);
     const there = folder('there');
     const question = await expectQuestion(there.start());
-    expect(question.options[0].effect).toContain('lose at least 93 min of changes');
+    expect(question.options[0].effect).toContain('lose at least 1h33m of changes');
     await there.start(answer(question, choice));
     expect(contents(there.root)).toBe(wanted);
   },
@@ -108,7 +108,7 @@ it('makes a consistent save once the program is idle, and does not count idle ti
   };
   expect((await saveSlowly(here.kept)).isConsistent).toBe(false);
   store.chooseFault = () => null;
-  expect(await folder('there').start()).toContain(' 60 s of changes are LOST');
+  expect(await folder('there').start()).toContain(' 1m0s of changes are LOST');
 });
 
 it('does not retain an inconsistent save that was only loaded', async () => {

@@ -1,4 +1,4 @@
-import { ClusterError, truncateForMessage, utf8 } from '../../../../base/index.ts';
+import { ClusterError, findFirst, truncateForMessage, utf8 } from '../../../../base/index.ts';
 import {
   accessDirectory,
   anySequencePath,
@@ -326,13 +326,8 @@ export function highestAncestor(path: Path, predicate: (directory: Path) => bool
   for (let at = 0; at !== -1; at = path.indexOf('/', at + 1)) ends.push(at);
   const ancestor = (nth: number): Path =>
     nth === 0 ? rootPath : (path.slice(0, ends[nth]) as Path);
-  let [low, high] = [0, ends.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (predicate(ancestor(middle))) high = middle;
-    else low = middle + 1;
-  }
-  return low < ends.length ? ancestor(low) : null;
+  const first = findFirst(0, ends.length, (nth) => predicate(ancestor(nth)));
+  return first < ends.length ? ancestor(first) : null;
 }
 
 export const emptyScope = new Scope([], [], null);

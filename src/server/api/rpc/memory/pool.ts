@@ -1,4 +1,4 @@
-import { assert, limits } from '../../../../base/index.ts';
+import { assert, findFirst, limits } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 
 /** A reservation that has not been granted yet. Cancelling a granted one has no effect. */
@@ -85,13 +85,8 @@ export class MemoryPool {
 
   /** Returns the index of the first share whose turn is not after `turn`. */
   #findPosition(turn: number): number {
-    let [low, high] = [0, this.#queue.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#queue[middle] as MemoryShare).virtualFinishTime > turn) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    const queue = this.#queue;
+    return findFirst(0, queue.length, (i) => (queue[i] as MemoryShare).virtualFinishTime <= turn);
   }
 
   readonly #grant = (): void => {
