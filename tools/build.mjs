@@ -1,6 +1,6 @@
 // Compiles the source and drills incrementally into dist/, bundles the web view, and removes stale
-// output. Also writes the published bundles to dist/lib, unless `--no-bundles` is given.
-// `--progress` names each step.
+// output. Also writes the published bundles to dist/lib, and the package `doozer-client` to dist/client,
+// unless `--no-bundles` is given. `--progress` names each step.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -68,8 +68,12 @@ announce('bundling the web view, the library and the programs');
 await updateDirectory(webOutput, '.web-bundled', [webSource, 'src/base', 'src/core'], async () =>
   (await import('./build/bundle-web.mjs')).bundleWeb(),
 );
-if (!process.argv.includes('--no-bundles'))
+if (!process.argv.includes('--no-bundles')) {
   await updateDirectory('dist/lib', '.bundled', ['dist/src'], bundlePackage);
+  await updateDirectory('dist/client', '.client-assembled', ['dist/lib'], async () =>
+    (await import('./build/client-package.mjs')).assembleClientPackage(),
+  );
+}
 
 async function bundlePackage() {
   const read = (file) => [basename(file), readFileSync(join(top, file))];

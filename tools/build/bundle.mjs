@@ -17,7 +17,7 @@ import { formatSbom, listBundledComponents, listDependencyComponents, sbomName }
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
 const startedByName = ['node-worker', 'node-copier'];
-const licenceByIncludedPackage = {
+export const licenceByIncludedPackage = {
   ws: 'LICENSE',
   msgpackr: 'LICENSE',
   'jsonc-parser': 'LICENSE.md',
@@ -176,7 +176,7 @@ const sharedWithClient = {
 };
 
 /** Collects `file` and the declaration files that it imports, transitively. */
-function collectDeclarations(file, found = new Set()) {
+export function collectDeclarations(file, found = new Set()) {
   if (found.has(file)) return found;
   found.add(file);
   const text = readFileSync(file, 'utf8');

@@ -54,14 +54,14 @@ export function listDependencyComponents() {
  *
  * @param {Component[]} components
  */
-export function formatSbom(components) {
+export function formatSbom(components, manifest = readManifest(top)) {
   const merged = new Map();
   for (const component of components) {
     const { purl } = component;
     merged.set(purl, { 'bom-ref': purl, ...merged.get(purl), ...component });
   }
   const purls = [...merged.keys()].sort();
-  const doozer = toNpmComponent(readManifest(top));
+  const doozer = toNpmComponent(manifest);
   const sbom = {
     bomFormat: 'CycloneDX',
     specVersion: '1.6',

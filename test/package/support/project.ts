@@ -40,6 +40,13 @@ export class Project {
       this.#copy(`node_modules/${name}`);
   }
 
+  /** Installs the archive of `doozer-client` instead. */
+  async installClient(): Promise<void> {
+    this.write('package.json', JSON.stringify({ name: 'user', private: true, type: 'module' }));
+    await this.#installArchive(join(top, 'dist', 'client'));
+    for (const name of ['@types/node', 'undici-types', 'zod']) this.#copy(`node_modules/${name}`);
+  }
+
   write(file: string, text: string): void {
     mkdirSync(dirname(join(this.folder, file)), { recursive: true });
     writeFileSync(join(this.folder, file), text);
@@ -76,8 +83,8 @@ export class Project {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  async #installArchive(): Promise<void> {
-    const pack = [join(top, 'tools', 'lib', 'pack.mjs'), this.folder];
+  async #installArchive(source = top): Promise<void> {
+    const pack = [join(top, 'tools', 'lib', 'pack.mjs'), this.folder, source];
     const archive = (await must(command(top, process.execPath, pack))).trim();
     const flags = ['--offline', '--ignore-scripts', '--no-audit', '--no-fund'];
     const cache = ['--cache', join(this.folder, '.cache')];

@@ -1,0 +1,65 @@
+// @slow
+// Tests the archive of `doozer-client`, installed into an empty project outside the checkout.
+import { spawn } from 'node:child_process';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { transformSync } from 'esbuild';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import * as library from '../../src/client/connect/index.ts';
+import { TestNodes } from '../server/daemon/support/test-nodes.ts';
+import { readExamples } from './support/examples.ts';
+import { Project } from './support/project.ts';
+
+const success = { code: 0, out: '', err: '' };
+const greeter = readExamples('README.md')[0].code.replace("'doozer'", "'doozer-client'");
+const project = new Project();
+
+beforeAll(() => project.installClient());
+afterAll(() => project.remove());
+
+it('installs as one package of under 3 MB, without scripts', async () => {
+  const modules = `${project.folder}/node_modules`;
+  const { packages } = JSON.parse(readFileSync(`${project.folder}/package-lock.json`, 'utf8'));
+  expect(Object.keys(packages)).toEqual(['', 'node_modules/doozer-client']);
+  expect(packages['node_modules/doozer-client']).not.toHaveProperty('hasInstallScript');
+  const sizes = readdirSync(`${modules}/doozer-client`, { recursive: true }).map(
+    (name) => statSync(`${modules}/doozer-client/${name}`).size,
+  );
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(3e6);
+});
+
+it("has the library's exports and types, for import and require", async () => {
+  const names = Object.keys(library).sort();
+  project.write('names.mjs', "console.log(Object.keys(await import('doozer-client')).join())");
+  expect((await project.run('names.mjs')).out).toBe(`${names}\n`);
+  const required = createRequire(`${project.folder}/`)('doozer-client');
+  expect(Object.keys(required).sort()).toEqual(names);
+  const mistake = "import { connect } from 'doozer-client';\n// @ts-expect-error\nconnect(1);";
+  project.write('greeter.mts', greeter);
+  project.write('mistake.cts', mistake);
+  expect(await project.compile(['greeter.mts', 'mistake.cts'], 'nodenext', 'node')).toEqual(
+    success,
+  );
+});
+
+it("runs the README's greeter", async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const { address } = await nodes.start('greeter', { dataDirectory: null });
+  const uri = `doozer:?ca=${address}`;
+  const client = await library.connect(uri);
+  onTestFinished(() => client.close());
+  await client.set('/config/greeter.yaml', 'greeting: hello');
+  project.write('greeter.mjs', transformSync(greeter, { loader: 'ts' }).code);
+  const child = spawn(process.execPath, ['greeter.mjs'], {
+    cwd: project.folder,
+    env: { DOOZER_URI: uri },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let out = '';
+  child.stdout.on('data', (chunk) => {
+    out += chunk;
+  });
+  await expect.poll(() => out).toBe(`waiting for the lock\nhello from process ${child.pid}\n`);
+});
