@@ -1,31 +1,26 @@
 // Names the change that a command makes, and states its purpose.
 
+import type { Command } from 'commander';
 import { type ChangePurpose, limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
-import { isFlagOn, type ParsedFlags, readFlags, shownSpellings } from './arguments/flags.ts';
-import { messageFlag } from './arguments/shared-flags.ts';
-import type { CommandPurpose, Subcommand } from './subcommand.ts';
+import { listCommandPath } from './arguments/command-line.ts';
+import type { CommandPurpose } from './subcommand.ts';
 
 /** These switches say only how a command asks or reports. */
 const unrecordedSwitches = ['yes', 'force', 'quiet'];
 
 /** Every word of the action comes from the command's definition, because an argument may be a secret. */
-export function describeCommand(
-  { argumentNames, choicesByArgument, flags: table = [], name }: Subcommand,
-  flags: ParsedFlags,
-): CommandPurpose {
-  const choices = choicesByArgument?.[argumentNames[0]?.replace(/\W/g, '') ?? ''] ?? [];
-  const switches = table
-    .filter((flag) => flag.valuePlaceholder === null && !unrecordedSwitches.includes(flag.name))
-    .filter((flag) => isFlagOn(flags, flag.name));
+export function describeCommand(command: Command): CommandPurpose {
+  const switches = command.options
+    .filter((option) => !option.required && !unrecordedSwitches.includes(option.name()))
+    .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli');
   const words = [
-    name,
-    ...choices.filter((choice) => choice === flags.positionals[0]),
-    ...switches.map((flag) => shownSpellings(flag)[0]),
+    ...listCommandPath(command).slice(1),
+    ...switches.map(({ short, long }) => short ?? long),
   ];
   return {
     action: words.join(' ').slice(0, limits.changeActionLengthMax),
-    message: readFlags([messageFlag], flags).message ?? '',
+    message: command.opts<{ message?: string }>().message ?? '',
   };
 }
 

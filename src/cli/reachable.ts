@@ -16,10 +16,6 @@ type ReachabilityOptions = {
   readonly intervalMs?: number;
 };
 
-/** Help text for `wait` and `watch`. */
-export const reconnectHelp = `If no node is reachable, also at the start, it keeps retrying, and reports the outage after a few seconds and the
-recovery on standard error. A wrong secret or certificate at the start is an error.`;
-
 /**
  * Connects and runs `begin`, and repeats both while the cluster is unavailable, until `signal` aborts.
  * At boot, a command may start before the nodes, or before they have a majority.

@@ -75,9 +75,9 @@ describe('doozer access --uri', () => {
   });
 
   it.each([
-    ['access --uri', 127, '--uri needs a new secret'],
-    ['access change shop --read /a --uri', 127, '--uri needs a new secret'],
-    ['access ca shop', 127, 'takes no arguments'],
+    ['access --uri', 2, 'it is an option of "access add", "access renew"'],
+    ['access change shop --read /a --uri', 2, 'it is an option of "access add", "access renew"'],
+    ['access ca shop', 127, 'wrong number of arguments'],
     ['access ca', 2, 'the address names no CA'],
   ])('rejects "%s"', async (line, status, reason) => {
     const result = await run({ DOOZER_URI: 'doozers:?ca=127.0.0.1:1' }, line);

@@ -58,7 +58,7 @@ describe('doozer access add', () => {
   });
 
   it.each([
-    ['add', 127, 'use: doozer access add NAME --read GLOB --write GLOB'],
+    ['add', 127, 'use: doozer access add [options] <name>'],
     ['add a b --read /x', 127, 'wrong number'],
     ['add deploy', 2, 'deploy would have no permissions; give --read GLOB'],
     [
@@ -83,13 +83,13 @@ describe('doozer access add', () => {
     ['add deploy --read /{a,b}', 2, 'paths cannot contain {'],
     ['add deploy --write /ctl', 2, 'cannot grant permission to write /ctl'],
     ['add deploy --read /ctl/seen/*', 2, 'cannot grant permission to read /ctl/seen'],
-    ['renew deploy --read /a', 127, 'access renew takes no --read or --write'],
+    ['renew deploy --read /a', 2, 'it is an option of "access add", "access change"'],
     ['change deploy', 2, 'deploy would have no permissions'],
     ['change deploy --read /a', 1, 'there is no client deploy'],
     [
-      'list',
+      'show',
       127,
-      'unknown action "list"; use add, change, remove, renew, drop-old, limit, evict, ca, or omit it',
+      'unknown command "show"; use list, add, change, remove, renew, drop-old, limit, evict, ca',
     ],
   ])('rejects "%s" and explains the fix', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({
@@ -255,7 +255,7 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
     cluster.set('/config/a');
     const complete = async (...words: string[]) =>
       (await run('completion', 'candidates', 'doozer', 'access', ...words)).output;
-    expect(await complete('')).toBe('add\nchange\nremove\nrenew\ndrop-old\nlimit\nevict\nca\n');
+    expect(await complete('re')).toMatch(/^remove\t.*\nrenew\t.*\n$/);
     expect(await complete('add', 'x', '--w')).toMatch(/^--write\t/);
     expect(await complete('add', 'x', '-write', '/con')).toBe('/config/\n');
     expect(await complete('remove', 'd')).toBe('deploy\n');

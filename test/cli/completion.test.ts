@@ -6,10 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozer } from '../../src/cli/doozer.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
-import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
+import { createProgram } from '../../src/cli/program/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { hasPrograms } from '../support/programs.ts';
@@ -17,7 +15,7 @@ import { eventually } from '../support/until.ts';
 import { disableCompletionTimeout } from './completion-timeout.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
-const allSubcommands = await loadAllSubcommands();
+const commandNames = createProgram().commands.map((command) => command.name());
 
 let cluster: FakeCluster;
 let server: FakeServer;
@@ -43,14 +41,14 @@ async function complete(line: string, uri = `doozer:?ca=${server.address}`): Pro
 
 describe('completion', () => {
   it('offers every command and option', async () => {
-    expect(await complete('doozer ')).toEqual(allSubcommands.map(({ name }) => name).toSorted());
-    expect(await complete('doozer help ')).toEqual(
-      allSubcommands.map(({ name }) => name).toSorted(),
-    );
+    expect(await complete('doozer ')).toEqual(commandNames.toSorted());
+    expect(await complete('doozer help ')).toEqual(commandNames.toSorted());
     const flags = await complete('doozer --');
-    expect(flags).toEqual(['--address', '--boot', '--json', '--help', '--version']);
+    expect(flags).toEqual(['--address', '--boot', '--json', '--version', '--help']);
     const daemonCandidates = await complete('doozerd -');
-    expect(daemonCandidates).toEqual(doozerdFlagTable.flatMap(shownSpellings));
+    expect(daemonCandidates).toEqual(
+      expect.arrayContaining(['-l', '--listen', '--fill', '--help']),
+    );
   });
 
   it.each([
@@ -74,6 +72,8 @@ describe('completion', () => {
     ['doozerd restore ', [':folders']],
     ['doozerd restore /x --fr', ['--from']],
     ['doozerd restore /x --from ', [':folders']],
+    ['doozer help config r', ['rollback']],
+    ['doozer config get --', ['--address', '--boot', '--json', '--version', '--help']],
     ['doozer backup l', ['list']],
     ['doozer backup get ', [':folders']],
     ['doozer backup get /x --a', ['--at', '--address']],

@@ -402,17 +402,17 @@ describe('the doozer command line', () => {
   ])("prints a command's help on standard output for %s %s", async (...words) => {
     const { errors, output, status } = await run(words);
     expect([status, errors]).toEqual([0, '']);
-    expect(output).toMatch(/^Usage: doozer \[options\] set \[options\] <path> <rev>\n\n/);
+    expect(output).toMatch(/^Usage: doozer set \[options\] <path> <rev>\n\n/);
     expect(output).toContain('REV_MISMATCH');
     expect(server.node.hellos).toBe(0);
   });
 
   it('prints only a usage line as help for an unknown command', async () => {
-    const usage = 'Usage: doozer [options] frobnicate [options]\n\n';
+    const usage = 'Usage: doozer frobnicate [options]\n\n';
     expect(await run(['help', 'frobnicate'])).toMatchObject(result(0, usage));
   });
 
-  it.each([[[]], [['-r', '5']], [['--']]])(
+  it.each([[[]], [['-r', '5']], [['--']], [['config']]])(
     'prints the usage and exits with 127 for %j',
     async (words) => {
       const { errors, output, status } = await run(words);
@@ -430,8 +430,9 @@ describe('the doozer command line', () => {
       ['-a', 'x', 'constructor', '/a'],
       'doozer: unknown command "constructor" (see "doozer --help")\n',
     ],
+    [['-r', '5', 'frob'], 'doozer: unknown command "frob" (see "doozer --help")\n'],
     [['gte', '/a'], 'doozer: unknown command "gte"; did you mean "get"? (see "doozer --help")\n'],
-    [['get'], wrongNumber('get [options] <path>...')],
+    [['get'], wrongNumber('get [options] <path...>')],
     [['stat', '/a', '/b'], wrongNumber('stat [options] <path>')],
     [['rev', 'x'], wrongNumber('rev [options]')],
     [['set', '/a'], wrongNumber('set [options] <path> <rev>')],

@@ -49,7 +49,7 @@ describe('on a real node', () => {
     ['lease list 7', 127, 'wrong number of arguments'],
     ['lease show', 127, 'wrong number of arguments'],
     ['lease list --owner web', 0, 'no leases found'],
-    ['lease grant 1s --length 5s', 127, '--length does not apply'],
+    ['lease grant 1s --length 5s', 2, 'unknown option --length'],
     ['lease revoke 7 --from 10.0.0.7', 127, '--from does not apply'],
   ])('"%s" exits with %i', async (line, status, message) => {
     expect(await run(line)).toMatchObject({ status, errors: expect.stringContaining(message) });

@@ -2,17 +2,13 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { usedFlags } from '../../src/cli/arguments/command-line.ts';
-import { shownSpellings } from '../../src/cli/arguments/flags.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
+import { listCommandPath, listCommands } from '../../src/cli/arguments/command-line.ts';
+import { createDoozerdProgram, createProgram } from '../../src/cli/index.ts';
 import { status } from '../../src/cli/output/cli-error.ts';
-import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';
 import { body, escapeRoff } from '../../tools/man/roff.ts';
 import { hasPrograms } from '../support/programs.ts';
-
-const allSubcommands = await loadAllSubcommands();
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const written = pages(releaseVersion());
@@ -41,22 +37,22 @@ describe('the man pages', () => {
     expect(files).toContain('docs');
   });
 
-  it('doozer(1) documents every command, option and exit status', () => {
-    const page = plain(read('doozer.1'));
-    for (const verb of allSubcommands) {
-      expect(page).toContain(`.SS ${verb.name}`);
-      const [first = ''] = verb.help.split('\n\n');
+  it.each([
+    ['doozer.1', createProgram()],
+    ['doozerd.8', createDoozerdProgram()],
+  ])('%s documents every command and option', (file, program) => {
+    const page = plain(read(file));
+    for (const command of listCommands(program).filter((one) => one.summary() !== '')) {
+      expect(page).toContain(`.SS ${listCommandPath(command).slice(1).join(' ')}`);
+      const [first = ''] = command.description().split('\n\n');
       expect(page).toContain(plain(first.replaceAll(/^ +/gm, '')).slice(0, 60));
     }
-    for (const flag of allSubcommands.flatMap(usedFlags))
-      expect(page).toContain(`.TP ${shownSpellings(flag).join(', ')} `);
-    for (const n of new Set(Object.values(status))) expect(page).toContain(`.TP ${n} `);
+    for (const { flags, hidden } of listCommands(program).flatMap(({ options }) => options))
+      if (!hidden) expect(page).toContain(`.TP ${flags.replace(/[<>]/g, '')} `);
   });
 
-  it('doozerd(8) documents every option', () => {
-    const page = plain(read('doozerd.8'));
-    for (const flag of doozerdFlagTable)
-      expect(page).toContain(`.TP ${shownSpellings(flag).join(', ')} `);
+  it('doozer(1) documents every exit status', () => {
+    for (const n of Object.values(status)) expect(plain(read('doozer.1'))).toContain(`.TP ${n} `);
   });
 
   it.runIf(hasPrograms('man'))('render in man without warnings', () => {

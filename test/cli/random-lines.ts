@@ -1,13 +1,11 @@
+import type { Command } from 'commander';
 import fc from 'fast-check';
-import { usedFlags } from '../../src/cli/arguments/command-line.ts';
-import type { Flag } from '../../src/cli/arguments/flags.ts';
-import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-directory.ts';
-import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
-import type { Subcommand } from '../../src/cli/subcommand.ts';
-import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
+import { helpOption, listCommandPath, listCommands } from '../../src/cli/arguments/command-line.ts';
+import { createDoozerdProgram, createProgram } from '../../src/cli/index.ts';
 import { anyText } from '../support/any-text.ts';
 
-const allSubcommands = await loadAllSubcommands();
+const program = createProgram();
+const dataDirectoryCommands = new Set(['check', 'new-epoch']);
 
 /** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(
@@ -77,7 +75,17 @@ const uriArbitrary = (uri: string) =>
 /** Generates a loopback or invalid listen address for a gateway. */
 const listenAddressArbitrary = fc.constantFrom('127.0.0.1:0', '', '127.0.0.1:99999', 'a:b:c');
 
-type Shape = Pick<Flag, 'name' | 'valuePlaceholder'>;
+type Shape = { readonly name: string; readonly valuePlaceholder: string | null };
+
+const listShapes = (...commands: Command[]): Shape[] =>
+  [...commands.flatMap(({ options }) => options), helpOption].flatMap(({ flags, long, short }) =>
+    [short, long]
+      .filter((name) => name !== undefined)
+      .map((name) => ({
+        name: name.replace(/^-+/, ''),
+        valuePlaceholder: /<(.*)>/.exec(flags)?.[1] ?? null,
+      })),
+  );
 
 /**
  * Generates a flag in any spelling, usually a valid one. Help and version are rare, because they
@@ -118,47 +126,53 @@ const asArgv = (words: readonly string[]): string[] =>
 /** Generates `doozer` command lines, most of them valid or nearly so. */
 export function doozerLines(uri: string): fc.Arbitrary<string[]> {
   const where = uriArbitrary(uri);
-  const flagOf = (verb: Subcommand) =>
-    flagArbitrary(usedFlags(verb), ({ valuePlaceholder }) => {
+  const flagOf = (verb: Command) =>
+    flagArbitrary(listShapes(verb, program), ({ valuePlaceholder }) => {
       if (valuePlaceholder === 'uri') return where;
       return valuePlaceholder === 'addr' ? listenAddressArbitrary : valueOfKind(valuePlaceholder);
     });
-  const line = fc.constantFrom(...allSubcommands).chain((verb) => {
+  const line = fc.constantFrom(...listCommands(program).slice(1)).chain((verb) => {
     const flag = flagOf(verb);
     // The default admin port may belong to a real gateway on this machine.
-    const admin = verb.flags?.some(({ name }) => name === 'admin') ? ['--admin=127.0.0.1:0'] : [];
-    const given = fc.tuple(...verb.argumentNames.map((name) => argumentArbitrary(verb, name)));
+    const admin = verb.options.some(({ long }) => long === '--admin')
+      ? ['--admin=127.0.0.1:0']
+      : [];
+    const given = fc.tuple(...verb.registeredArguments.map((one) => argumentArbitrary(one.name())));
     const odd = fc.array(fc.oneof(path, number, duration, anything), { maxLength: 4 });
     return fc
       .tuple(some(flag, 2), some(flag, 2), fc.oneof({ weight: 9, arbitrary: given }, odd))
-      .map(([before, after, rest]) => [...before, verb.name, ...admin, ...after, ...rest]);
+      .map(([before, after, rest]) => [
+        ...before,
+        ...listCommandPath(verb).slice(1),
+        ...admin,
+        ...after,
+        ...rest,
+      ]);
   });
   const nonsense = fc.array(anything, { maxLength: 4 });
   return fc.oneof({ weight: 15, arbitrary: line }, nonsense).map(asArgv);
 }
 
 /** Generates an argument that usually fits its name. */
-function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string> {
-  const bare = name.replace(/^\[|\.{3}\]?$|\]$/g, '');
+function argumentArbitrary(name: string): fc.Arbitrary<string> {
   // Avoid the debug level, because the node runs in this process and logs to the test's output.
-  const words = bare === 'level' ? ['error', 'loud'] : verb.choicesByArgument?.[bare];
+  const words = { level: ['error', 'loud'], shell: ['bash', 'fish'] }[name];
   const right: Readonly<Record<string, fc.Arbitrary<string>>> = {
     path,
     glob: path,
-    more: path,
     source: path,
     target: path,
     rev: number,
     name: fc.constantFrom('a', '/lock/b', '/d'),
-    word: fc.oneof(duration, number),
-    program: fc.constantFrom('--', 'true'),
+    id: number,
+    length: duration,
+    program: fc.constantFrom('--', 'true', 'doozer', 'doozerd'),
     node: fc.constantFrom('nobody', '127.0.0.1:1'),
-    command: fc.constantFrom(...allSubcommands.map((known) => known.name)),
-    words: fc.constantFrom('doozer', 'doozerd', 'get', '/'),
+    command: fc.constantFrom(...program.commands.map((known) => known.name())),
     client: fc.constantFrom('deploy', 'Web'),
   };
-  if (bare === 'store') return anything.filter(staysInside);
-  const known = words === undefined ? (right[bare] ?? anything) : fc.constantFrom(...words);
+  if (name === 'store') return anything.filter(staysInside);
+  const known = words === undefined ? (right[name] ?? anything) : fc.constantFrom(...words);
   return fc.oneof({ weight: 9, arbitrary: known }, anything, number);
 }
 
@@ -166,7 +180,7 @@ function argumentArbitrary(verb: Subcommand, name: string): fc.Arbitrary<string>
 export function doozerdLines(directory: string): fc.Arbitrary<string[]> {
   const addresses = '127.0.0.1:0 :8046 h h:1 [::1]:1 h:99999 false a:1,b:2 ,'.split(' ');
   const address = fc.constantFrom(...addresses);
-  const flag = flagArbitrary(doozerdFlagTable, ({ valuePlaceholder }) =>
+  const flag = flagArbitrary(listShapes(createDoozerdProgram()), ({ valuePlaceholder }) =>
     valuePlaceholder?.startsWith('addr') === true
       ? fc.oneof(address, anything)
       : valueOfKind(valuePlaceholder),

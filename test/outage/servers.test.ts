@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test, vi } from 'vitest';
-import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
+import { createProgram } from '../../src/cli/program/doozer.ts';
 import { catalogRoutes } from '../../src/core/catalog/query.ts';
 import { doozerVerbs } from '../../src/protocol/legacy/index.ts';
 import { routes } from '../../src/server/api/http/http-api.ts';
@@ -16,8 +16,6 @@ import { recipeRows } from './rows/recipes.ts';
 import { type Column, columns } from './states.ts';
 import { storeData } from './stored.ts';
 import { runColumn } from './table.ts';
-
-const allSubcommands = await loadAllSubcommands();
 
 const withPrefix = (prefix: string, rows: Rows) =>
   Object.entries(rows).map(([name, row]) => [`${prefix} ${name}`, row]);
@@ -103,7 +101,11 @@ describe('the table has a row for', () => {
       ...new Set(listFirstWords(commandRows)),
       ...Object.values(commandsWithoutRows).flat(),
     ];
-    expect(known.sort()).toEqual(allSubcommands.map(({ name }) => name).sort());
+    expect(known.sort()).toEqual(
+      createProgram()
+        .commands.map((command) => command.name())
+        .sort(),
+    );
   });
 
   test('every recipe', () => {

@@ -1,21 +1,16 @@
 // doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
+import type { Command } from 'commander';
 import {
-  doozerdCommands,
+  createDoozerdProgram,
+  createProgram,
   doozerdExamples,
-  doozerdFlagTable,
   doozerdNotes,
   doozerExamples,
   doozerNotes,
-  type Flag,
-  formatArguments,
-  globalFlags,
-  loadAllSubcommands,
-  type Subcommand,
-  shownSpellings,
+  formatHelp,
+  listCommandPath,
 } from '../../src/cli/index.ts';
 import { body, bold, definition, escapeRoff, italic, page, type Section, seeAlso } from './roff.ts';
-
-const allSubcommands = await loadAllSubcommands();
 
 const doozerDescription = `An option's value is the next word or follows "=". One-letter switches can be combined, as in "rm -rf". A long
 option is also accepted with a single dash.
@@ -31,7 +26,7 @@ If the reader closes standard output, as "head" does, the program exits with sta
 const doozerStatuses = `  0    success
   1    a revision mismatch, a failed comparison in a transaction, an election without a leader, no such lease, or a
        missing path for cat, ls, tree, rm, cp, mv or export
-  2    any other error; the line on standard error begins with "Error: ". On a terminal it ends with the error's name
+  2    a bad option, or any other error. A line that begins with "Error: " ends, on a terminal, with the error's name
        from doozer-protocol(7), such as (ISDIR), plus a more specific code if the name is OTHER. In a file or pipe the
        name comes first, and details may follow it
   3    config: not every program has confirmed the configuration, or a node could not be checked
@@ -53,7 +48,7 @@ const doozerdStatuses = `  0  the node shut down on request
   1  the node could not start or could not continue; one line gives the reason
   2  an option is unknown, or a value or the configuration file cannot be parsed
 
-For "check" and "new-epoch", see DESCRIPTION.`;
+For "check", see COMMANDS.`;
 
 const doozerdSignals = `  SIGTERM, SIGINT  shut down gracefully: transfer leadership, finish accepted requests, sync the log, and exit with
                    status 0
@@ -68,29 +63,39 @@ same directory is the same member; without it, it is a new node. Only one node c
 const doozerdNetwork = `One port serves all traffic: legacy clients (doozer-protocol(7)), the library and doozer(1), other nodes, and
 "GET /livez" and "GET /readyz" over HTTP. The other nodes must be able to reach the address of --listen.`;
 
-const flagList = (flags: readonly Flag[]): string =>
-  flags
-    .map((flag) => {
-      const { shownDefault, description, valuePlaceholder } = flag;
-      const names = shownSpellings(flag)
-        .map((name) => bold(name))
+const optionList = (command: Command): string =>
+  command
+    .createHelp()
+    .visibleOptions(command)
+    .filter(({ long }) => long !== '--help' || command.parent === null)
+    .map(({ description, flags, long, short }) => {
+      const names = [short, long]
+        .flatMap((name) => (name === undefined ? [] : bold(name)))
         .join(', ');
-      const term = valuePlaceholder === null ? names : `${names} ${italic(valuePlaceholder)}`;
-      const defaultSuffix = shownDefault === undefined ? '' : ` (default: ${shownDefault})`;
-      return definition(term, `${description}${defaultSuffix}.`);
+      const value = /<(.*)>/.exec(flags)?.[1];
+      return definition(
+        value === undefined ? names : `${names} ${italic(value)}`,
+        `${description}.`,
+      );
     })
     .join('\n');
 
-function command(verb: Subcommand): string {
-  const examples = (verb.examples ?? []).map((line) => `\n  ${line}`).join('');
-  return [
-    `.SS ${escapeRoff(`${verb.name} ${formatArguments(verb)}`.trimEnd())}`,
-    body(examples === '' ? verb.help : `${verb.help}\n${examples}`),
-    flagList(verb.flags ?? []),
-  ]
-    .filter((part) => part !== '')
-    .join('\n');
-}
+/** Describes each command below `parent`, followed by its own commands. */
+const commandList = (parent: Command): string[] =>
+  parent
+    .createHelp()
+    .visibleCommands(parent)
+    .flatMap((command) => {
+      const usage = command.usage().replace('[options]', '');
+      const heading = [...listCommandPath(command).slice(1), usage.trim()].join(' ');
+      const examples = formatHelp(command).slice(command.helpInformation().length);
+      return [
+        `.SS ${escapeRoff(heading.trimEnd())}`,
+        body(`${command.description()}${examples.replace('Examples:', '')}`.trimEnd()),
+        optionList(command),
+        ...commandList(command),
+      ].filter((part) => part !== '');
+    });
 
 /** Separates the paragraphs about the environment from the rest of the notes. */
 function splitNotes(notes: string): { readonly environment: string; readonly manner: string } {
@@ -111,13 +116,14 @@ const synopsis = (name: string, rest: string): Section => [
 ];
 
 export function doozerPage(version: string): string {
+  const program = createProgram();
   const { environment, manner } = splitNotes(doozerNotes);
   const head = { name: 'doozer', section: 1, summary: 'read and write a doozer cluster', version };
   return page(head, [
     synopsis('doozer', '[options] COMMAND [options] [args]'),
     ['DESCRIPTION', body(`${manner}\n\n${doozerDescription}`)],
-    ['OPTIONS', flagList(globalFlags)],
-    ['COMMANDS', allSubcommands.map(command).join('\n')],
+    ['OPTIONS', optionList(program)],
+    ['COMMANDS', commandList(program).join('\n')],
     ['EXIT STATUS', body(doozerStatuses)],
     ['ERRORS', body(doozerErrors)],
     ['ENVIRONMENT', body(environment)],
@@ -127,15 +133,14 @@ export function doozerPage(version: string): string {
 }
 
 export function doozerdPage(version: string): string {
+  const program = createDoozerdProgram();
   const { environment, manner } = splitNotes(doozerdNotes);
   const head = { name: 'doozerd', section: 8, summary: 'run a node of a doozer cluster', version };
   return page(head, [
     synopsis('doozerd', '[options]'),
     ['DESCRIPTION', body(`Runs one node of a doozer cluster until it is stopped.\n\n${manner}`)],
-    ['OPTIONS', flagList(doozerdFlagTable)],
-    ...doozerdCommands.map(
-      ({ flags, name }): Section => [`OPTIONS OF ${name.toUpperCase()}`, flagList(flags)],
-    ),
+    ['OPTIONS', optionList(program)],
+    ['COMMANDS', commandList(program).join('\n')],
     ['NETWORK', body(doozerdNetwork)],
     ['FILES', body(doozerdFiles)],
     ['SIGNALS', body(doozerdSignals)],

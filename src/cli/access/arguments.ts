@@ -10,9 +10,9 @@ import {
 } from '../../core/paths/index.ts';
 import { isAccessName, operatorName } from '../../protocol/index.ts';
 import { typographicQuotes } from '../arguments/quoted.ts';
-import { CliError } from '../output/cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { ClientPermissions } from './clients.ts';
-import type { AccessContext } from './flags.ts';
+import type { AccessContext } from './options.ts';
 
 /**
  * Whitespace and quotes around an argument, left by copy and paste or by a shell that uses other
@@ -40,30 +40,33 @@ export function parseClientName(text: string): string {
 }
 
 /**
- * Rejects arguments that look like a mistyped option, a pattern without its option, or a shell
- * expansion. @throws CliError
+ * Returns the only argument. Explains a further one that looks like a mistyped option, a pattern
+ * without its option, or a shell expansion. @throws CliError
  */
-export function rejectStrayArguments(words: readonly string[]): void {
+export function takeAccountArgument(words: readonly string[], command: 'add' | 'change'): string {
   const dashed = words.find((word) => /^[\u2010-\u2015\u2212]/.test(word));
   if (dashed !== undefined) {
     throw invalidArgument(`"${dashed}" begins with a typographic dash; retype it with -`);
   }
   const stray = words.find((word) => word.includes('/'));
-  if (stray === undefined) return;
-  throw invalidArgument(
-    `unexpected argument "${stray}": each pattern needs its own --read or --write, and quotes so that the shell does not expand it: --write '/config/**'`,
-  );
+  if (stray !== undefined)
+    throw invalidArgument(
+      `unexpected argument "${stray}": each pattern needs its own --read or --write, and quotes so that the shell does not expand it: --write '/config/**'`,
+    );
+  if (words.length === 1) return words[0] ?? '';
+  const use = `doozer access ${command} NAME --read GLOB --write GLOB`;
+  throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
 }
 
-const permissionFlags = ({ flags }: AccessContext): string[] => [...flags.read, ...flags.write];
-
-export const hasPermissionFlags = (context: AccessContext): boolean =>
-  permissionFlags(context).length > 0;
+const listGivenPatterns = ({ options }: AccessContext): string[] => [
+  ...options.read,
+  ...options.write,
+];
 
 /** Parses `--read` and `--write` for the client `name`. @throws CliError */
-export function parsePermissions({ flags }: AccessContext, name: string): ClientPermissions {
-  const read = parsePatterns('read', flags.read);
-  const write = parsePatterns('write', flags.write);
+export function parsePermissions({ options }: AccessContext, name: string): ClientPermissions {
+  const read = parsePatterns('read', options.read);
+  const write = parsePatterns('write', options.write);
   const count = read.length + write.length;
   if (count === 0) {
     throw invalidArgument(
@@ -81,7 +84,7 @@ export function parsePermissions({ flags }: AccessContext, name: string): Client
 
 /** Warns about patterns that the shell may have expanded. */
 export function warnAboutLocalFiles(context: AccessContext): void {
-  for (const path of permissionFlags(context).filter((given) => existsSync(given))) {
+  for (const path of listGivenPatterns(context).filter((given) => existsSync(given))) {
     context.printNotice(
       `${path} is also a local file; if you typed a pattern, quote it so that the shell does not expand it`,
     );

@@ -9,13 +9,19 @@ import {
   toAccountLimits,
 } from '../../protocol/index.ts';
 import { CliError } from '../output/cli-error.ts';
-import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
+import {
+  parseClientName,
+  parsePermissions,
+  takeAccountArgument,
+  warnAboutLocalFiles,
+} from './arguments.ts';
 import { formatPermissions, listNamedClients } from './clients.ts';
 import { chooseCommonNames } from './common-names.ts';
-import type { AccessContext } from './flags.ts';
+import type { AccessContext } from './options.ts';
 import { concurrentChangeError, unknownClientError } from './renew.ts';
 
-export async function changeAccess(context: AccessContext, text: string): Promise<void> {
+export async function changeAccess(context: AccessContext, args: readonly string[]): Promise<void> {
+  const text = takeAccountArgument(args, 'change');
   const name = parseClientName(text);
   const patterns = parsePermissions(context, name);
   const client = await context.connect();

@@ -6,7 +6,7 @@ import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Json } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { AccessContext } from './flags.ts';
+import type { AccessContext } from './options.ts';
 
 type SecretPrinter = (result: { readonly secret: string } & Record<string, Json>) => Promise<void>;
 
@@ -15,7 +15,7 @@ type SecretPrinter = (result: { readonly secret: string } & Record<string, Json>
  * secret, so that a failure here does not leave a client whose secret was never shown.
  */
 export async function prepareSecretPrinter(context: AccessContext): Promise<SecretPrinter> {
-  if (!context.flags.uri) return (result) => context.print(`${result.secret}\n`, result);
+  if (!context.options.uri) return (result) => context.print(`${result.secret}\n`, result);
   const files = await getTlsFiles(context);
   const tls = files && (await inlineAuthorities(files));
   const addresses = await listAddresses(context);
@@ -31,8 +31,8 @@ export async function prepareSecretPrinter(context: AccessContext): Promise<Secr
   };
 }
 
-export const describeSecretUse = ({ flags }: AccessContext): string =>
-  flags.uri
+export const describeSecretUse = ({ options }: AccessContext): string =>
+  options.uri
     ? 'the URI contains the secret and will not be shown again; clients take it from DOOZER_URI'
     : 'the secret will not be shown again; clients pass it as sk= in the URI';
 

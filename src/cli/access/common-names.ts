@@ -1,7 +1,7 @@
 import type { AccessEntry } from '../../protocol/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { NamedClient } from './clients.ts';
-import type { AccessContext } from './flags.ts';
+import type { AccessContext } from './options.ts';
 
 /**
  * Returns the common names of the client `name` after `--common-name`, which replaces the current ones.
@@ -9,11 +9,11 @@ import type { AccessContext } from './flags.ts';
  * @throws CliError if one of them, or `name` itself, already identifies another client.
  */
 export function chooseCommonNames(
-  { flags }: AccessContext,
+  { options }: AccessContext,
   name: string,
   clients: readonly NamedClient[],
 ): Pick<AccessEntry, 'commonNames'> {
-  const given = flags['common-name'].map((text) => text.trim());
+  const given = options.commonName.map((text) => text.trim());
   const current = clients.find((client) => client.name === name)?.permissions?.commonNames ?? [];
   const commonNames = given.length === 0 ? current : [...new Set(given)].filter(Boolean);
   for (const other of clients.filter((client) => client.name !== name)) {

@@ -28,7 +28,10 @@ function formatLeases(all: readonly LeaseEntry[]): string {
   return `${formatCount(leases, 'lease')} and ${formatCount(sessions, 'session')}`;
 }
 
-export async function evictAccount(context: CommandContext, text: string): Promise<void> {
+export async function evictAccount(
+  context: CommandContext,
+  [text = '']: readonly string[],
+): Promise<void> {
   const name = parseClientName(text);
   const names = (await listNamedClients(await context.connect())).map((other) => other.name);
   const exists = names.includes(name);

@@ -11,7 +11,7 @@ import {
   toAccountLimits,
 } from '../../protocol/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { AccessContext } from './flags.ts';
+import type { AccessContext } from './options.ts';
 import { concurrentChangeError, readClient } from './renew.ts';
 
 export function formatLimits(name: string, limits: AccountLimits | undefined): string {
@@ -22,7 +22,10 @@ export function formatLimits(name: string, limits: AccountLimits | undefined): s
   return `${name} has the limits ${options.join(' ')}`;
 }
 
-export async function limitAccount(context: AccessContext, text: string): Promise<void> {
+export async function limitAccount(
+  context: AccessContext,
+  [text = '']: readonly string[],
+): Promise<void> {
   const changes = parseChanges(context);
   const client = await context.connect();
   const { name, entry, revision } = await readClient(client, text);
@@ -40,11 +43,11 @@ export async function limitAccount(context: AccessContext, text: string): Promis
 }
 
 /** Returns the limits that the options name, with `null` for those to remove. @throws CliError */
-function parseChanges({ flags }: AccessContext): [AccountLimitName, number | null][] {
+function parseChanges({ options }: AccessContext): [AccountLimitName, number | null][] {
   return accountLimitNames.flatMap((name): [AccountLimitName, number | null][] => {
     const option = accountLimitOptions[name];
-    const text = flags[option];
-    if (text === null) return [];
+    const text = options[name];
+    if (text === undefined) return [];
     if (text === 'none') return [[name, null]];
     if (/^[0-9]+$/.test(text) && isAccountLimit(Number(text))) return [[name, Number(text)]];
     throw new CliError(

@@ -20,7 +20,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
 import { describeSecretUse, prepareSecretPrinter } from './client-uri.ts';
 import { closestName, listNamedClients } from './clients.ts';
-import type { AccessContext } from './flags.ts';
+import type { AccessContext } from './options.ts';
 
 /** The size of the random part of a secret, which follows the client's name in hex. */
 const secretBytes = 16;
@@ -46,7 +46,10 @@ export function unknownClientError(name: string, names: readonly string[]): CliE
   return new CliError(`Error: there is no client ${name}; ${hint}`, status.not);
 }
 
-export async function renewSecret(context: AccessContext, text: string): Promise<void> {
+export async function renewSecret(
+  context: AccessContext,
+  [text = '']: readonly string[],
+): Promise<void> {
   const client = await context.connect();
   const stored = await readClient(client, text);
   const { name, entry, lastSeen } = stored;
@@ -70,7 +73,10 @@ export async function renewSecret(context: AccessContext, text: string): Promise
   context.printNotice(describeSecretUse(context));
 }
 
-export async function dropOldSecrets(context: CommandContext, text: string): Promise<void> {
+export async function dropOldSecrets(
+  context: CommandContext,
+  [text = '']: readonly string[],
+): Promise<void> {
   const client = await context.connect();
   const stored = await readClient(client, text);
   const { name, entry, lastSeen } = stored;

@@ -11,30 +11,18 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import { maskSecrets } from '../process/process-name.ts';
-import { type DurationRule, getDurationFlag } from './durations.ts';
-import { type Flag, type FlagValues, type ParsedFlags, readFlags } from './flags.ts';
+import { listGivenOptions } from './command-line.ts';
+import { type DurationRule, parseOptionalDuration } from './durations.ts';
 
-type Flags = FlagValues<[...typeof checkFlags, ...typeof aliveFlags]>;
 type CheckName = 'check' | 'alive';
 
-// biome-ignore format: one table row per line.
-export const checkFlags = [
-  { name: 'check', valuePlaceholder: 'check', description: 'the readiness check: tcp, http:/path, https:/path, cmd:COMMAND or none (default tcp)' },
-  { name: 'check-host', valuePlaceholder: 'name', description: "the Host header and TLS server name of HTTP checks (default the instance's address)" },
-  { name: 'check-header', valuePlaceholder: 'header', isRepeatable: true, description: "a header for HTTP checks, as 'NAME: VALUE', or @FILE with one on each line; may be repeated" },
-  { name: 'check-interval', valuePlaceholder: 'duration', description: 'the delay between readiness checks (default 2s, and 1s after a failure)' },
-  { name: 'check-timeout', valuePlaceholder: 'duration', description: 'how long a readiness check may take (default 2s)' },
-  { name: 'check-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the instance is failing (default 3)' },
-  { name: 'check-successes', valuePlaceholder: 'count', description: 'the consecutive successes after which the instance is passing (default 1)' },
-] as const satisfies Flag[];
-
-// biome-ignore format: one table row per line.
-export const aliveFlags = [
-  { name: 'alive', valuePlaceholder: 'check', description: 'the liveness check; the program is restarted when it fails' },
-  { name: 'alive-interval', valuePlaceholder: 'duration', description: 'the delay between liveness checks (default 2s, and 1s after a failure)' },
-  { name: 'alive-timeout', valuePlaceholder: 'duration', description: 'how long a liveness check may take (default 2s)' },
-  { name: 'alive-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the program is restarted (default 3)' },
-] as const satisfies Flag[];
+export type CheckOptions = {
+  readonly [Name in `${CheckName}${'' | 'Interval' | 'Timeout' | 'Failures'}`]?: string;
+} & {
+  readonly checkSuccesses?: string;
+  readonly checkHost?: string;
+  readonly checkHeader: readonly string[];
+};
 
 const timeRule: DurationRule = {
   minMs: limits.checkTimeMsMin,
@@ -51,32 +39,31 @@ type ParsedCheck = ScheduledCheck & { readonly needsPort: boolean };
  * @throws TypeError
  */
 export async function parseChecks(
-  given: Pick<ParsedFlags, 'given'>,
+  options: CheckOptions,
   byDefault: 'tcp' | 'none',
   cwd: string,
 ): Promise<Record<CheckName, ParsedCheck | null>> {
   // Imported lazily, because it is slow to load.
   const { parseCheck, runCheck } = await import('../../agent/registration/index.ts');
-  const flags = readFlags([...checkFlags, ...aliveFlags], given);
-  const check = parseCheck(flags.check ?? byDefault);
-  const alive = parseCheck(flags.alive || 'none');
-  const headers = parseCheckHeaders(flags, cwd);
+  const check = parseCheck(options.check ?? byDefault);
+  const alive = parseCheck(options.alive || 'none');
+  const headers = parseCheckHeaders(options, cwd);
   if (Object.keys(headers).length > 0 && ![check, alive].some((one) => one && 'path' in one)) {
-    const option = flags['check-host'] === null ? '--check-header' : '--check-host';
+    const option = options.checkHost === undefined ? '--check-header' : '--check-host';
     throw new TypeError(`${option} needs an HTTP check, such as --check http:/health`);
   }
   const build = (option: CheckName, parsed: HealthCheck | null): ParsedCheck | null => {
     if (parsed === null) {
-      const [stray] =
-        flags.given.find(
-          ([name]) => name.startsWith(`${option}-`) && !/-h(?:ost|eader)$/.test(name),
-        ) ?? [];
+      const stray = listGivenOptions(options).find(
+        (name) => name.startsWith(`${option}-`) && !/-h(?:ost|eader)$/.test(name),
+      );
       if (stray === undefined) return null;
       throw new TypeError(`--${stray} needs a check, such as --${option} http:/health`);
     }
-    const schedule = parseSchedule(flags, option);
+    const schedule = parseSchedule(options, option);
     const timeoutMs =
-      getDurationFlag(flags, `${option}-timeout`, timeRule) ?? limits.checkTimeoutMs;
+      parseOptionalDuration(options[`${option}Timeout`], `--${option}-timeout`, timeRule) ??
+      limits.checkTimeoutMs;
     const probe: ScheduledCheck['probe'] = async (address, hostHeader, signal) => {
       if (parsed.kind === 'cmd') {
         const { runCheckCommand } = await import('../../agent/supervisor/index.ts');
@@ -93,22 +80,24 @@ export async function parseChecks(
   return { check: build('check', check), alive: build('alive', alive) };
 }
 
-function parseSchedule(flags: Flags, option: CheckName): CheckSchedule {
-  const intervalMs = getDurationFlag(flags, `${option}-interval`, timeRule);
+function parseSchedule(options: CheckOptions, option: CheckName): CheckSchedule {
+  const intervalMs = parseOptionalDuration(
+    options[`${option}Interval`],
+    `--${option}-interval`,
+    timeRule,
+  );
   return {
     intervalMs: intervalMs ?? limits.checkEveryMs,
     retryMs: intervalMs ?? limits.checkRetryMs,
-    failureThreshold: parseCount(flags, `${option}-failures`) ?? limits.checksFailedMax,
-    successThreshold: (option === 'check' && parseCount(flags, 'check-successes')) || 1,
+    failureThreshold:
+      parseCount(options[`${option}Failures`], `${option}-failures`) ?? limits.checksFailedMax,
+    successThreshold:
+      (option === 'check' && parseCount(options.checkSuccesses, 'check-successes')) || 1,
   };
 }
 
-function parseCount(
-  flags: Flags,
-  name: `${CheckName}-failures` | 'check-successes',
-): number | null {
-  const text = flags[name];
-  if (text === null) return null;
+function parseCount(text: string | undefined, name: string): number | null {
+  if (text === undefined) return null;
   const count = /^[0-9]+$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= limits.checkThresholdMax) return count;
   const expected = `expected a number from 1 to ${limits.checkThresholdMax}`;
@@ -118,14 +107,14 @@ function parseCount(
 // Parses --check-host and --check-header. Values may be secrets, so no message repeats one.
 
 /** Returns the headers of HTTP checks, by lower-case name. @throws TypeError */
-function parseCheckHeaders(flags: Flags, cwd: string): Record<string, string> {
-  const host = flags['check-host'];
-  const lines = flags['check-header'].flatMap((text) =>
+function parseCheckHeaders(options: CheckOptions, cwd: string): Record<string, string> {
+  const host = options.checkHost;
+  const lines = options.checkHeader.flatMap((text) =>
     text.startsWith('@')
       ? readHeaderFile(text.slice(1), cwd)
       : [{ text, source: '--check-header' }],
   );
-  if (host !== null) lines.unshift({ text: `Host: ${host}`, source: '--check-host' });
+  if (host !== undefined) lines.unshift({ text: `Host: ${host}`, source: '--check-host' });
   const headers = new Map<string, string>();
   let bytes = 0;
   for (const { source, text } of lines) {

@@ -11,13 +11,16 @@ import {
 } from '../../client/discovery/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
-import { type ParsedFlags, readFlags } from './flags.ts';
-import { globalFlags } from './shared-flags.ts';
+
+export type ClusterOptions = {
+  readonly address?: string | undefined;
+  readonly boot?: string | undefined;
+};
 
 type Environment = Pick<Terminal, 'env'>;
 
-const givenUri = (flags: ParsedFlags, { env }: Environment): string | undefined =>
-  readAddressFlag(flags, env) ?? readEnvVariable(env, 'DOOZER_URI') ?? readNodeUri(env);
+const givenUri = (options: ClusterOptions, { env }: Environment): string | undefined =>
+  readAddressOption(options, env) ?? readEnvVariable(env, 'DOOZER_URI') ?? readNodeUri(env);
 
 /** Returns DOOZER_URI and its addresses if it has TLS, and otherwise `null`. */
 function readTlsUri(env: Terminal['env']): { text: string; addresses: readonly string[] } | null {
@@ -31,8 +34,8 @@ function readTlsUri(env: Terminal['env']): { text: string; addresses: readonly s
  * A bare address that a DOOZER_URI with TLS lists keeps that URI's settings. Any other may belong to
  * another cluster, which must not get the secret.
  */
-function readAddressFlag(flags: ParsedFlags, env: Terminal['env']): string | null {
-  const given = readFlags(globalFlags, flags).a;
+function readAddressOption(options: ClusterOptions, env: Terminal['env']): string | null {
+  const given = options.address ?? null;
   const address = given === null ? null : parseAddress(given);
   const secured = address === null ? null : readTlsUri(env);
   return address !== null && secured?.addresses.includes(address)
@@ -55,26 +58,26 @@ function readNodeUri(env: Terminal['env']): string | undefined {
 }
 
 /** Returns the cluster URI in full form, which child programs inherit. */
-export const getUri = (flags: ParsedFlags, terminal: Environment): string =>
-  cleanUri(givenUri(flags, terminal) ?? defaultAddress);
+export const getUri = (options: ClusterOptions, terminal: Environment): string =>
+  cleanUri(givenUri(options, terminal) ?? defaultAddress);
 
 /** Returns the boot cluster's URI in full form, or an empty string if there is none. */
-export const getBootUri = (flags: ParsedFlags, { env }: Environment): string =>
-  cleanUri(readFlags(globalFlags, flags).b ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
+export const getBootUri = (options: ClusterOptions, { env }: Environment): string =>
+  cleanUri(options.boot ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
 /** Adds a hint to a connection error if the address is the default, or has replaced the settings of DOOZER_URI. */
 export function withAddressHint(
   error: unknown,
-  flags: ParsedFlags,
+  options: ClusterOptions,
   terminal: Environment,
 ): unknown {
   if (!(error instanceof ClusterError)) return error;
   const withHint = (hint: string) =>
     new ClusterError(error.code, `${error.message}; ${hint}`, { cause: error });
-  if (error.code === 'ERR_UNREACHABLE' && givenUri(flags, terminal) === undefined)
+  if (error.code === 'ERR_UNREACHABLE' && givenUri(options, terminal) === undefined)
     return withHint('this is the default address, because neither --address nor DOOZER_URI is set');
   const hasReplaced =
-    readAddressFlag(flags, terminal.env)?.includes('tlsca=') === false &&
+    readAddressOption(options, terminal.env)?.includes('tlsca=') === false &&
     readTlsUri(terminal.env) !== null;
   if (!hasReplaced || !isMismatch(error.message)) return error;
   return withHint(

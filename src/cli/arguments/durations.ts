@@ -50,15 +50,12 @@ function describeRange(minMs: number, maxMs: number): string {
   return minMs === 0 ? 'a duration of 0 or more' : 'a positive duration';
 }
 
-/** Returns the value of a flag in ms, or `null` if it was not given. @throws Like `parseDurationOption`. */
-export function getDurationFlag<Name extends string>(
-  flags: Readonly<Record<NoInfer<Name>, string | null>>,
-  name: Name,
+/** Like `parseDurationOption`, but returns `null` for an option that was not given. */
+export const parseOptionalDuration = (
+  text: string | undefined,
+  name: string,
   rule: DurationRule,
-): number | null {
-  const text = flags[name];
-  return text === null ? null : parseDurationOption(text, `--${name}`, rule);
-}
+): number | null => (text === undefined ? null : parseDurationOption(text, name, rule));
 
 /** Parses the length of a lease. @throws CliError */
 export function parseLeaseLength(text: string, name: string): number {

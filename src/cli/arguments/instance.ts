@@ -5,7 +5,6 @@ import { listReachableAddresses } from '../../io/system/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { validateLeaseLength } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { idFlag, metaFlag, tagFlag } from './shared-flags.ts';
 
 /** Runs `work`, and reports its TypeError or RangeError as a command-line error. */
 export async function withUsageErrors<T>(work: () => Promise<T>): Promise<T> {
@@ -17,21 +16,27 @@ export async function withUsageErrors<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Builds a service instance from the flags. @throws TypeError, CliError */
-export function parseInstanceFlags(
-  { flags, leaseLengthMs }: CommandContext<[typeof idFlag, typeof tagFlag, typeof metaFlag]>,
+type InstanceOptions = {
+  readonly id?: string;
+  readonly tag: readonly string[];
+  readonly meta: readonly string[];
+};
+
+/** Builds a service instance from the options. @throws TypeError, CliError */
+export function parseInstanceOptions(
+  { options, leaseLengthMs }: CommandContext<InstanceOptions>,
   service: string,
   advertised: string,
   ports: readonly string[],
 ) {
   const instance = {
-    id: flags.id ?? toServiceName(listReachableAddresses(advertised)[0]),
+    id: options.id ?? toServiceName(listReachableAddresses(advertised)[0]),
     lengthMs: validateLeaseLength(leaseLengthMs ?? limits.serviceLengthMs),
-    tags: flags.tag,
+    tags: options.tag,
     ports: Object.fromEntries(
       parsePairs('port', ports).map(([name, text]) => [name, parsePort(text)]),
     ),
-    meta: Object.fromEntries(parsePairs('meta', flags.meta)),
+    meta: Object.fromEntries(parsePairs('meta', options.meta)),
   };
   // Validate locally, since the cluster may be unreachable. The address is a placeholder, because a
   // host name is not resolved yet.

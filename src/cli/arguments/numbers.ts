@@ -7,7 +7,7 @@ export function parseRevision(text: string): number | null {
 }
 
 /** Parses a non-negative decimal integer. */
-const parseWhole = (text: string): number | null =>
+export const parseWhole = (text: string): number | null =>
   /^[0-9]/.test(text) ? parseRevision(text) : null;
 
 /** Parses a positive decimal integer. */
@@ -21,15 +21,3 @@ export function parseRevisionArgument(text: string): number {
     `Error: invalid revision "${text}": expected an integer, such as 41, 0 or -1; "doozer put" and "doozer rm" need no revision`,
   );
 }
-
-const toFlagParser =
-  (parse: (text: string) => number | null, expected: string) =>
-  (text: string, spelling: string): number => {
-    const number = parse(text);
-    if (number !== null) return number;
-    throw new CliError(`doozer: invalid value "${text}" for ${spelling}: expected ${expected}`);
-  };
-
-export const parseWholeFlag = toFlagParser(parseWhole, 'a whole number, such as 1000');
-export const parseRevisionFlag = toFlagParser(parseRevision, 'an integer');
-export const parseLeaseFlag = toFlagParser(parseLeaseId, 'a positive integer');

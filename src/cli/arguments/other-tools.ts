@@ -1,5 +1,21 @@
 // Accepts the command lines that users of etcdctl and Consul would try, or names the equivalent.
-import type { CommandLine } from './command-line.ts';
+import type { Command } from 'commander';
+import { type CommandLine, type Dialect, helpOption, readCommandLine } from './command-line.ts';
+
+/** Further names of options. Each applies in the commands that have the option. */
+const aliases = new Map([
+  ['endpoints', 'address'],
+  ['http-addr', 'address'],
+  ['R', 'recursive'],
+  ['recurse', 'prefix'],
+  ['rev', 'revision'],
+  ['revision', 'rev'],
+]);
+
+export const toDialect = (program: Command): Dialect => ({
+  globalOptions: [...program.options, helpOption],
+  aliases,
+});
 
 /** Other tools' commands that take the same arguments as one of ours. */
 const equivalents: Readonly<Record<string, string>> = {
@@ -98,14 +114,12 @@ function toImportArguments(words: readonly string[]): string[] {
   return [directory, ...words.toSpliced(at, inline === undefined ? 2 : 1)];
 }
 
-/** Parses `words`, after replacing another tool's command with ours. */
-export function translateCommandLine(
-  words: readonly string[],
-  parse: (words: readonly string[]) => CommandLine,
-): CommandLine {
-  const line = parse(words);
-  if (line.subcommand !== undefined || line.leadingFlags.kind === 'bad') return line;
-  const { positionals } = line.leadingFlags;
+/** Reads `words`, after replacing another tool's command with ours. */
+export function translateCommandLine(program: Command, words: readonly string[]): CommandLine {
+  const dialect = toDialect(program);
+  const line = readCommandLine(program, words, dialect);
+  if (line.command !== program) return line;
+  const positionals = words.slice(line.end);
   const length = lookUp(equivalents, positionals.slice(0, 2).join(' ')) === null ? 1 : 2;
   const [foreign, later] = [positionals.slice(0, length).join(' '), positionals.slice(length)];
   let ours = lookUp(equivalents, foreign);
@@ -117,15 +131,12 @@ export function translateCommandLine(
   if (foreign === 'kv export' && words.some((word) => /^--?format(?:=|$)/.test(word)))
     ours = 'export';
   const own = foreign === 'kv import' ? toImportArguments(later) : later;
-  const translated = parse([...words.slice(0, -positionals.length), ...ours.split(' '), ...own]);
-  const { flags } = translated;
-  if (!foreign.startsWith('kv ') || flags.kind === 'bad') return translated;
+  const replaced = [...words.slice(0, line.end), ...ours.split(' '), ...own];
+  const translated = readCommandLine(program, replaced, dialect);
+  if (!foreign.startsWith('kv ')) return translated;
   // Consul's keys have no leading slash, and a missing prefix selects all keys.
   const [key = foreign === 'kv export' || ours === 'get' ? '/' : undefined, ...others] =
-    flags.positionals;
+    translated.args;
   if (key === undefined) return translated;
-  return {
-    ...translated,
-    flags: { ...flags, positionals: [key.replace(/^(?=[^/])/, '/'), ...others] },
-  };
+  return { ...translated, args: [key.replace(/^(?=[^/])/, '/'), ...others] };
 }

@@ -1,24 +1,17 @@
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { BackupStore, RestoredState, RestoreTarget } from '../../server/backup/index.ts';
-import type { backupKeyFlag } from '../arguments/shared-flags.ts';
-import type { CommandContext } from '../subcommand.ts';
-import type { BackupContext } from './flags.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
+import type { BackupOptions } from './options.ts';
 import { throttleProgress } from './restore-point.ts';
 
-/** A subcommand of `doozer backup`. */
-export type BackupAction = {
-  /** The names of its arguments, all of which are required. */
-  readonly argumentNames: readonly string[];
-  /** Resolves with the exit status, or `undefined` for 0. */
-  readonly run: (context: BackupContext, args: readonly string[]) => Promise<number | undefined>;
-};
+export type BackupAction = Action<BackupOptions>;
 
 /** The context of any command that opens a backup. */
-type KeyContext = CommandContext<[typeof backupKeyFlag]>;
+type KeyContext = CommandContext<{ readonly backupKey?: string }>;
 
-const locateBackup = (url: string, { flags, terminal }: KeyContext) => ({
+const locateBackup = (url: string, { options, terminal }: KeyContext) => ({
   url,
-  keyFile: flags['backup-key'],
+  keyFile: options.backupKey ?? null,
   keyText: readEnvVariable(terminal.env, 'DOOZER_BACKUP_SECRET') ?? null,
 });
 

@@ -18,35 +18,33 @@ import { type BackupAction, readBackup } from './action.ts';
 import type { ExportedFile } from './exported-files.ts';
 import { parseRestorePoint, rejectAmbiguousRevision } from './restore-point.ts';
 
-export const get: BackupAction = {
-  argumentNames: ['store', 'glob'],
-  run: async (context, [url = '', text = '']) => {
-    const glob = compileGlob(text);
-    if (glob === null)
-      throw invalidInput(`invalid path or glob "${text}": expected one such as /config/**`);
-    const { flags, isJson, printNotice, terminal } = context;
-    const target = parseRestorePoint(flags.at, printNotice, invalidInput);
-    rejectAmbiguousRevision(text, flags.at);
-    const restored = await readBackup(context, url, flags.c, target);
-    const { state, values, wallMs } = restored;
-    const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
-    const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;
-    const format = (file: StoredFile) => (isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
-    let count = 0;
-    try {
-      for await (const files of walkRestoredFiles(restored, glob)) {
-        count += files.length;
-        if (glob.exactPath === null || isJson) await terminal.write(files.map(format).join(''));
-        else for (const { body } of files) await terminal.write(body);
-      }
-    } finally {
-      await values.close();
+export const get: BackupAction = async (context, [url = '', text = '']) => {
+  const glob = compileGlob(text);
+  if (glob === null)
+    throw invalidInput(`invalid path or glob "${text}": expected one such as /config/**`);
+  const { options, isJson, printNotice, terminal } = context;
+  const { at = null, cluster = null } = options;
+  const target = parseRestorePoint(at, printNotice, invalidInput);
+  rejectAmbiguousRevision(text, at);
+  const restored = await readBackup(context, url, cluster, target);
+  const { state, values, wallMs } = restored;
+  const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
+  const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;
+  const format = (file: StoredFile) => (isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
+  let count = 0;
+  try {
+    for await (const files of walkRestoredFiles(restored, glob)) {
+      count += files.length;
+      if (glob.exactPath === null || isJson) await terminal.write(files.map(format).join(''));
+      else for (const { body } of files) await terminal.write(body);
     }
-    printNotice(
-      count > 0 ? `as of ${moment}` : `no file matched ${text} as of ${moment}${hint(glob)}`,
-    );
-    return count > 0 ? status.done : status.not;
-  },
+  } finally {
+    await values.close();
+  }
+  printNotice(
+    count > 0 ? `as of ${moment}` : `no file matched ${text} as of ${moment}${hint(glob)}`,
+  );
+  return count > 0 ? status.done : status.not;
 };
 
 const hint = ({ exactPath }: Glob): string =>
@@ -62,30 +60,27 @@ const fileToJson = ({ body, ...file }: StoredFile): Json => ({
 /** The number of files that are written concurrently. */
 const concurrentPutsMax = 64;
 
-export const put: BackupAction = {
-  argumentNames: [],
-  run: async (context) => {
-    const input = await context.terminal.readInput(limits.backupPutBytesMax);
-    const { parseExportedFiles } = await import('./exported-files.ts');
-    const files = parseExportedFiles(input);
-    if (files.length === 0)
-      throw invalidInput('standard input lists no files, so nothing was written');
-    const client = await context.connect();
-    let isComplete = true;
-    for (let at = 0; at < files.length; at += concurrentPutsMax) {
-      const some = files.slice(at, at + concurrentPutsMax);
-      const done = await Promise.all(some.map((file) => putIfMissing(client, file)));
-      const lines = done.map(({ path, outcome, revision }) =>
-        context.isJson ? jsonLine({ path, outcome, revision }) : `${outcome} ${path}\n`,
-      );
-      await context.terminal.write(lines.join(''));
-      for (const { error } of done) {
-        if (error !== null) context.printNotice(error);
-        isComplete &&= error === null;
-      }
+export const put: BackupAction = async (context) => {
+  const input = await context.terminal.readInput(limits.backupPutBytesMax);
+  const { parseExportedFiles } = await import('./exported-files.ts');
+  const files = parseExportedFiles(input);
+  if (files.length === 0)
+    throw invalidInput('standard input lists no files, so nothing was written');
+  const client = await context.connect();
+  let isComplete = true;
+  for (let at = 0; at < files.length; at += concurrentPutsMax) {
+    const some = files.slice(at, at + concurrentPutsMax);
+    const done = await Promise.all(some.map((file) => putIfMissing(client, file)));
+    const lines = done.map(({ path, outcome, revision }) =>
+      context.isJson ? jsonLine({ path, outcome, revision }) : `${outcome} ${path}\n`,
+    );
+    await context.terminal.write(lines.join(''));
+    for (const { error } of done) {
+      if (error !== null) context.printNotice(error);
+      isComplete &&= error === null;
     }
-    return isComplete ? status.done : status.failed;
-  },
+  }
+  return isComplete ? status.done : status.failed;
 };
 
 /**

@@ -8,9 +8,9 @@ const effects = {
   confirmed: 'is confirmed as its latest history',
 };
 
-const writeNote = (note: keyof typeof effects): BackupAction => ({
-  argumentNames: ['store'],
-  run: async (context, [url = '']) => {
+const writeNote =
+  (note: keyof typeof effects): BackupAction =>
+  async (context, [url = '']) => {
     const backupStore = await openBackupStoreAt(url, context);
     const { store } = backupStore;
     const { addNote, checkStore, findOpenNote, requireCluster } = await import(
@@ -18,7 +18,10 @@ const writeNote = (note: keyof typeof effects): BackupAction => ({
     );
     const { requireStoreOwner } = await import('../../io/object-store/index.ts');
     await checkStore(backupStore);
-    const { clusterName, epochs } = await requireCluster(backupStore, context.flags.c);
+    const { clusterName, epochs } = await requireCluster(
+      backupStore,
+      context.options.cluster ?? null,
+    );
     const { clusterId, epoch } = must(epochs.at(-1), 'a cluster must have an epoch').claim.lineage;
     await requireStoreOwner(store, clusterId);
     const isRecorded = (findOpenNote(epochs) ?? 'confirmed') === note;
@@ -29,9 +32,7 @@ const writeNote = (note: keyof typeof effects): BackupAction => ({
     }
     const text = `the backup of cluster "${clusterName}" in ${store.name} ${effects[note]}\n`;
     await context.print(text, { store: store.name, cluster: clusterName, clusterId, note });
-    return undefined;
-  },
-});
+  };
 
 export const retire = writeNote('retired');
 export const confirm = writeNote('confirmed');

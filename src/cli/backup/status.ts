@@ -8,13 +8,10 @@ import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
 import type { BackupAction } from './action.ts';
 
-export const backupStatus: BackupAction = {
-  argumentNames: [],
-  run: async (context) => {
-    const found = summariseBackup(await surveyMembers(context));
-    await context.print(formatBackupStatus(found), found);
-    return exitStatuses[found.verdict];
-  },
+export const backupStatus: BackupAction = async (context) => {
+  const found = summariseBackup(await surveyMembers(context));
+  await context.print(formatBackupStatus(found), found);
+  return exitStatuses[found.verdict];
 };
 
 /**

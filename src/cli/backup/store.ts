@@ -6,66 +6,58 @@ import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output/output.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
-export const init: BackupAction = {
-  argumentNames: ['store'],
-  run: async (context, [url = '']) => {
-    const backupStore = await openBackupStoreAt(url, context);
-    const { store } = backupStore;
-    const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
-    const { isWritableOnlyByRoot, supportsExclusiveClaims, verifyStore } = await import(
-      '../../io/object-store/index.ts'
-    );
-    // Read first, because an unreachable store gives a clearer error on a read than on a
-    // conditional write.
-    await store.read('doozer-backup');
-    await verifyStore(store);
-    const marker = await initStore(backupStore, await supportsExclusiveClaims(store));
-    const clusterIds = await clustersWithData(store);
-    const lines = [
-      `${store.name} is ready for backups`,
-      ...clusterIds.map(
-        (id) => `it already contains a backup of cluster ${id}: see doozer backup list`,
-      ),
-      marker.keyFingerprint === null
-        ? 'not encrypted: anyone who can read the store can read all data'
-        : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key elsewhere, because a restore requires it`,
-      marker.holdsClaims
-        ? 'a cluster that loses all machines is restored automatically'
-        : 'this store does not support conditional writes: after losing all machines, run doozerd restore',
-      ...((await isWritableOnlyByRoot(store))
-        ? [
-            `only root can write to it: unless the nodes run as root, run ${formatShellCommand(['chown', '-R', 'USER:', store.name])}`,
-          ]
-        : []),
-    ];
-    const text = lines.map((line) => `${line}\n`).join('');
-    await context.print(text, { store: store.name, ...marker, clusterIds });
-    return undefined;
-  },
+export const init: BackupAction = async (context, [url = '']) => {
+  const backupStore = await openBackupStoreAt(url, context);
+  const { store } = backupStore;
+  const { clustersWithData, initStore } = await import('../../server/backup/index.ts');
+  const { isWritableOnlyByRoot, supportsExclusiveClaims, verifyStore } = await import(
+    '../../io/object-store/index.ts'
+  );
+  // Read first, because an unreachable store gives a clearer error on a read than on a
+  // conditional write.
+  await store.read('doozer-backup');
+  await verifyStore(store);
+  const marker = await initStore(backupStore, await supportsExclusiveClaims(store));
+  const clusterIds = await clustersWithData(store);
+  const lines = [
+    `${store.name} is ready for backups`,
+    ...clusterIds.map(
+      (id) => `it already contains a backup of cluster ${id}: see doozer backup list`,
+    ),
+    marker.keyFingerprint === null
+      ? 'not encrypted: anyone who can read the store can read all data'
+      : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key elsewhere, because a restore requires it`,
+    marker.holdsClaims
+      ? 'a cluster that loses all machines is restored automatically'
+      : 'this store does not support conditional writes: after losing all machines, run doozerd restore',
+    ...((await isWritableOnlyByRoot(store))
+      ? [
+          `only root can write to it: unless the nodes run as root, run ${formatShellCommand(['chown', '-R', 'USER:', store.name])}`,
+        ]
+      : []),
+  ];
+  const text = lines.map((line) => `${line}\n`).join('');
+  await context.print(text, { store: store.name, ...marker, clusterIds });
 };
 
-export const list: BackupAction = {
-  argumentNames: ['store'],
-  run: async (context, [url = '']) => {
-    const backupStore = await openBackupStoreAt(url, context);
-    const { checkReadable, hasMarker, describeLostMarker, listClusters } = await import(
-      '../../server/backup/index.ts'
+export const list: BackupAction = async (context, [url = '']) => {
+  const backupStore = await openBackupStoreAt(url, context);
+  const { checkReadable, hasMarker, describeLostMarker, listClusters } = await import(
+    '../../server/backup/index.ts'
+  );
+  await checkReadable(backupStore);
+  if (!(await hasMarker(backupStore))) context.printNotice(describeLostMarker(backupStore));
+  const listings: EpochListing[] = [];
+  for (const cluster of await listClusters(backupStore)) {
+    for (const epoch of cluster.epochs)
+      listings.push(await describeEpoch(backupStore, cluster, epoch));
+  }
+  if (context.isJson) await context.terminal.write(listings.map(jsonLine).join(''));
+  else if (listings.length > 0) await context.terminal.write(formatEpochTable(listings));
+  else
+    context.printNotice(
+      `${backupStore.store.name} contains no backups yet; start the nodes with --backup`,
     );
-    await checkReadable(backupStore);
-    if (!(await hasMarker(backupStore))) context.printNotice(describeLostMarker(backupStore));
-    const listings: EpochListing[] = [];
-    for (const cluster of await listClusters(backupStore)) {
-      for (const epoch of cluster.epochs)
-        listings.push(await describeEpoch(backupStore, cluster, epoch));
-    }
-    if (context.isJson) await context.terminal.write(listings.map(jsonLine).join(''));
-    else if (listings.length > 0) await context.terminal.write(formatEpochTable(listings));
-    else
-      context.printNotice(
-        `${backupStore.store.name} contains no backups yet; start the nodes with --backup`,
-      );
-    return undefined;
-  },
 };
 
 /** One epoch of a cluster, as `list` prints it. */

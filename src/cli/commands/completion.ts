@@ -1,52 +1,32 @@
+import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { type Completions, completeDoozer, completeDoozerd } from '../shells/completions.ts';
-import { scripts } from '../shells/scripts.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type Completions, complete } from '../shells/completions.ts';
+import { scripts, shellNames } from '../shells/scripts.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The user is waiting at the prompt, so slower lookups are abandoned. */
 const lookupTimeoutMs = 1000;
 /** The maximum number of candidates, which is more than a user would read. */
 const namesMax = 256;
 
-const shells = Object.keys(scripts);
-
-export const completion: Subcommand = {
-  name: 'completion',
-  argumentNames: ['shell', '[words...]'],
-  hasRawArguments: true,
-  usage: shells.join(' | '),
-  choicesByArgument: { shell: shells },
-  summary: 'print a shell completion script for doozer and doozerd',
-  help: `Prints a script that completes options, commands and cluster paths for doozer and doozerd. Paths come from the
-cluster given by --address on the command line or by DOOZER_URI, provided that it responds within a second.
-
-  bash  source <(doozer completion bash)
-  zsh   source <(doozer completion zsh)
-  fish  doozer completion fish | source`,
-  run: async (context, [shell = '', program = '', ...words]) => {
-    if (shell === 'candidates') return printCandidates(context, program, words);
-    const script = Object.hasOwn(scripts, shell) ? scripts[shell] : undefined;
-    if (script === undefined || program !== '') {
-      const line = `doozer: completion supports ${shells.join(', ')}, not "${shell}"`;
-      throw new CliError(line, status.usage);
-    }
-    await context.terminal.write(script);
-    return status.done;
-  },
+export const printScript: Action = async ({ terminal }, [shell = '']) => {
+  const script = Object.hasOwn(scripts, shell) ? scripts[shell] : undefined;
+  if (script !== undefined) return terminal.write(script);
+  const line = `doozer: completion supports ${shellNames.join(', ')}, not "${shell}"`;
+  throw new CliError(line, status.usage);
 };
 
 /** Prints the candidates for the completion scripts, or nothing if an error occurs. */
-async function printCandidates(
+export async function printCandidates(
   context: CommandContext,
-  program: string,
-  words: readonly string[],
-): Promise<number> {
-  const subcommands = (await context.loadCommandGroups()).flatMap(({ commands }) => commands);
-  const offer = program === 'doozerd' ? completeDoozerd(words) : completeDoozer(words, subcommands);
-  const lines = await resolveCandidates(offer, context).catch(() => []);
+  program: Command,
+  [name = '', ...words]: readonly string[],
+): Promise<void> {
+  const lines = await resolveCandidates(await complete(program, name, words), context).catch(
+    () => [],
+  );
   await context.terminal.write(lines.map((line) => `${line}\n`).join(''));
-  return status.done;
 }
 
 async function resolveCandidates(
@@ -57,15 +37,15 @@ async function resolveCandidates(
     case 'words':
       return offer.words.map(([word, text]) => (text === '' ? word : `${word}\t${text}`));
     case 'paths': {
-      const { flags, prefix } = offer;
+      const { cluster, prefix } = offer;
       if (!prefix.startsWith('/')) return prefix === '' ? ['/'] : [];
       const signal = AbortSignal.timeout(lookupTimeoutMs);
-      return listPaths(await connect(signal, flags), prefix, signal);
+      return listPaths(await connect(signal, cluster), prefix, signal);
     }
     case 'names': {
-      const { flags, directory, prefix } = offer;
+      const { cluster, directory, prefix } = offer;
       const signal = AbortSignal.timeout(lookupTimeoutMs);
-      const client = await connect(signal, flags);
+      const client = await connect(signal, cluster);
       const files = await listPaths(client, `${directory}/${prefix}`, signal);
       return files.map((file) => file.slice(directory.length + 1).replace(/\/$/, ''));
     }

@@ -3,10 +3,8 @@
 import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
-import { type Flag, readFlags } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { messageFlag, yesFlag } from '../arguments/shared-flags.ts';
-import { checkWithPrograms, skipCheckFlag } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/programs.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
   directoryPrefix,
@@ -23,72 +21,22 @@ import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
-import { type CommandContext, defineCommand } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 
-const recursiveFlag = {
-  name: 'recursive',
-  aliases: ['r', 'R'],
-  valuePlaceholder: null,
-  description: 'copy a directory and everything below it',
-} as const satisfies Flag;
+type Context = CommandContext<CopyOptions>;
 
-const targetFlags = [
-  {
-    name: 'if-absent',
-    valuePlaceholder: null,
-    description: 'change nothing, and exit with 1, if a file would be replaced',
-  },
-  {
-    name: 'no-target-directory',
-    aliases: ['T'],
-    valuePlaceholder: null,
-    description: 'use <target> as the new name even if it is a directory, and merge the two',
-  },
-] as const satisfies Flag[];
+type CopyOptions = {
+  readonly recursive?: boolean;
 
-type Context = CommandContext<typeof targetFlags>;
+  readonly ifAbsent?: boolean;
+  readonly targetDirectory: boolean;
+};
 
-const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced,
-and for a directory the command that restores them is printed. If a running program rejects the change of a configuration
-document, it needs --force, and the exit status is 1.`;
-const resultHelp = `Exit status 1 if <source> does not exist, or if another client changes an affected file meanwhile. With --json, prints
-{"source": PATH, "target": PATH, "files": COUNT, "atomic": BOOLEAN}.`;
+export const cp: Action<CopyOptions> = (context, [source = '', target = '']) =>
+  transfer(context, 'cp', source, target);
 
-export const cp = defineCommand({
-  name: 'cp',
-  argumentNames: ['source', 'target'],
-  flags: [recursiveFlag, ...targetFlags, skipCheckFlag, messageFlag],
-  summary: 'copy a file or directory',
-  help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so they do not expire. --recursive
-therefore omits locks and service instances.
-${targetHelp}
-
-Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.
-
-${resultHelp}`,
-  examples: [
-    'doozer cp /config/colour /config/colour.old',
-    'doozer cp -r /config/staging /config/test',
-  ],
-  run: (context, [source = '', target = '']) => transfer(context, 'cp', source, target),
-});
-
-export const mv = defineCommand({
-  name: 'mv',
-  argumentNames: ['source', 'target'],
-  flags: [...targetFlags, yesFlag, skipCheckFlag, messageFlag],
-  summary: 'move or rename a file or directory',
-  help: `Moves <source> to <target>. A file keeps its lease. A <source> that ends in a slash needs a confirmation or --yes, because
-an empty variable may have produced it.
-${targetHelp}
-
-Up to ${Math.floor(limits.transactionOperationsMax / 3)} files with 1 MiB in total are moved atomically. More are moved in several steps, after a warning. A file is
-never deleted before its copy is written, so a move that fails loses nothing.
-
-${resultHelp}`,
-  examples: ['doozer mv /config/color /config/colour', 'doozer mv /config/old /archive/'],
-  run: (context, [source = '', target = '']) => transfer(context, 'mv', source, target),
-});
+export const mv: Action<CopyOptions> = (context, [source = '', target = '']) =>
+  transfer(context, 'mv', source, target);
 
 async function transfer(
   context: Context,
@@ -96,13 +44,13 @@ async function transfer(
   from: string,
   to: string,
 ): Promise<number> {
-  const { flags, printNotice } = context;
+  const { options, printNotice } = context;
   const isMove = verb === 'mv';
   const source = parsePathArgument(from);
   const given = parsePathArgument(to);
   if (isMove) rejectClusterPath(source);
   const guard = isMove && from.endsWith('/') ? new DeletionGuard(context, from) : null;
-  if (flags['no-target-directory'] && /[^/]\/+$/.test(to)) {
+  if (!options.targetDirectory && /[^/]\/+$/.test(to)) {
     throw new CliError(
       `Error: "${to}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean that directory, write ${given}`,
     );
@@ -111,13 +59,13 @@ async function transfer(
   const top = await client.stat(source);
   if (top === null) throw new CliError(await describeMissingPath(context, source), status.not);
   const isDirectory = top.kind === 'directory';
-  if (isDirectory && !isMove && !readFlags([recursiveFlag], flags).recursive) {
+  if (isDirectory && !isMove && !options.recursive) {
     throw new CliError(
       `Error: ${source} is a directory; to copy everything in it, add --recursive`,
     );
   }
   const isInside =
-    !flags['no-target-directory'] &&
+    options.targetDirectory &&
     (to.endsWith('/') || (await client.stat(given))?.kind === 'directory');
   const target = isInside
     ? `${directoryPrefix(given)}${source.slice(source.lastIndexOf('/') + 1)}`
@@ -213,7 +161,7 @@ async function transfer(
  * the paths to write, and the revisions of the files that are at the target now.
  */
 async function checkTarget(
-  { connect, flags, terminal }: Context,
+  { connect, options, terminal }: Context,
   source: string,
   target: string,
   {
@@ -251,7 +199,7 @@ async function checkTarget(
     if (directoryPrefix(path).startsWith(directoryPrefix(source))) {
       throw new CliError(`Error: the target ${path} would be inside the source ${source}`);
     }
-    if (existingRevisionByPath.has(path) && flags['if-absent']) {
+    if (existingRevisionByPath.has(path) && options.ifAbsent) {
       throw new CliError(`Error: ${path} already exists; nothing was changed`, status.mismatch);
     }
   }

@@ -8,93 +8,53 @@ import {
 } from '../../core/health/index.ts';
 import type { Path } from '../../core/paths/index.ts';
 import type { MemoryHealth, QuotaEntry, UsageEntry } from '../../protocol/native/index.ts';
-import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import { defineCommand } from '../subcommand.ts';
+import type { Action } from '../subcommand.ts';
 
-export const du = defineCommand({
-  name: 'du',
-  argumentNames: ['[path]'],
-  flags: [
-    {
-      name: 'depth',
-      aliases: ['d'],
-      valuePlaceholder: 'count',
-      description: 'list this many levels below <path>; 0 prints only the total',
-      shownDefault: '1',
-      parse: parseWholeFlag,
-    },
-    {
-      name: 'memory',
-      valuePlaceholder: null,
-      description: 'show and sort by the use of the memory quota',
-    },
-  ],
-  summary: 'show which files and directories use the quota',
-  help: `Prints how much space <path> (default /) and each of its entries use, largest first. A directory includes everything
-below it, and its name ends with a slash. Only files that you may read are counted. The keys of the etcd API are below
-/etcd. Their history has its own limit and is not counted; see "doozer etcd history-limit".
+type DuOptions = { readonly depth?: number; readonly memory?: boolean };
 
-  SIZE    the bytes that count towards the quota: values, paths and a fixed overhead per file
-  QUOTA   that size as a share of the disk quota, or of the memory quota if there is none
-  VALUES  the size of the values alone
-
-Large values count mostly towards the disk quota. If the memory quota is the fuller one and at least half full, the
-entries are sorted by their use of memory. With --memory they always are, and MEMORY and its QUOTA replace SIZE and its QUOTA.
-
-The last lines show the use of each quota at, above or below <path> (see "doozer quota"), with a warning from 80 %.
-
-The node does the counting, in pages that each read the latest state. Exit status 1 if <path> does not exist.
-
-With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memoryBytes"}, where "kind" is "file" or
-"directory". A directory with a quota also has "quota", as "doozer quota --json" prints it.`,
-  examples: ['doozer du', 'doozer du --memory /etcd/registry', 'doozer du --depth 3 | head'],
-  run: async (context, [given = '/']) => {
-    const { connect, flags, isJson, printNotice, terminal } = context;
-    const path = parsePathArgument(given) as Path;
-    const client = await connect();
-    const depth = flags.depth ?? 1;
-    const found = await client.admin.usage(path, depth);
-    const [total] = found;
-    if (total === undefined) {
-      printNotice(await describeMissingPath(context, path));
-      return status.not;
-    }
-    const { disk, memory } = await client.admin.health();
-    const isByMemory = flags.memory || shouldRankByMemory(memory, disk);
-    const rows = found.map(
-      (entry): Row => ({ ...entry, memoryBytes: getMemoryBytes(entry, disk !== null) }),
+export const du: Action<DuOptions> = async (context, [given = '/']) => {
+  const { connect, options, isJson, printNotice, terminal } = context;
+  const path = parsePathArgument(given) as Path;
+  const client = await connect();
+  const depth = options.depth ?? 1;
+  const found = await client.admin.usage(path, depth);
+  const [total] = found;
+  if (total === undefined) {
+    printNotice(await describeMissingPath(context, path));
+    return status.not;
+  }
+  const { disk, memory } = await client.admin.health();
+  const isByMemory = options.memory || shouldRankByMemory(memory, disk);
+  const rows = found.map(
+    (entry): Row => ({ ...entry, memoryBytes: getMemoryBytes(entry, disk !== null) }),
+  );
+  const rank = (row: Row): number => (isByMemory ? row.memoryBytes : row.bytes);
+  const sorted = rows.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
+  const quotas = listQuotasAround(await client.admin.quotas(), path);
+  if (isJson) {
+    const quotaByPath = new Map(quotas.map((quota) => [quota.path, quota]));
+    await writeBuffered(
+      terminal,
+      sorted.map((row) => formatJson(row, quotaByPath.get(row.path))),
     );
-    const rank = (row: Row): number => (isByMemory ? row.memoryBytes : row.bytes);
-    const sorted = rows.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
-    const quotas = listQuotasAround(await client.admin.quotas(), path);
-    if (isJson) {
-      const quotaByPath = new Map(quotas.map((quota) => [quota.path, quota]));
-      await writeBuffered(
-        terminal,
-        sorted.map((row) => formatJson(row, quotaByPath.get(row.path))),
-      );
-      return status.done;
-    }
-    if (flags.memory) {
-      const asMemory = ({ memoryBytes, ...entry }: Row) => ({ ...entry, bytes: memoryBytes });
-      const memoryTotal = { ...total, bytes: getMemoryBytes(total, disk !== null) };
-      await writeBuffered(
-        terminal,
-        formatLines('MEMORY', sorted.map(asMemory), memoryTotal, memory),
-      );
-    } else {
-      await writeBuffered(terminal, formatLines('SIZE', sorted, total, disk ?? memory));
-      if (isByMemory && memory !== null) await writeBuffered(terminal, [explainOrder(memory)]);
-    }
-    await writeBuffered(terminal, formatQuotas(quotas));
     return status.done;
-  },
-});
+  }
+  if (options.memory) {
+    const asMemory = ({ memoryBytes, ...entry }: Row) => ({ ...entry, bytes: memoryBytes });
+    const memoryTotal = { ...total, bytes: getMemoryBytes(total, disk !== null) };
+    await writeBuffered(terminal, formatLines('MEMORY', sorted.map(asMemory), memoryTotal, memory));
+  } else {
+    await writeBuffered(terminal, formatLines('SIZE', sorted, total, disk ?? memory));
+    if (isByMemory && memory !== null) await writeBuffered(terminal, [explainOrder(memory)]);
+  }
+  await writeBuffered(terminal, formatQuotas(quotas));
+  return status.done;
+};
 
 type Row = UsageEntry & { readonly memoryBytes: number };
 

@@ -13,77 +13,58 @@ import { compareDocuments, formatDifferences } from '../../core/documents/index.
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { messageFlag } from '../arguments/shared-flags.ts';
 import { checkWithPrograms } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { type CommandContext, defineCommand } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 
-export const edit = defineCommand({
-  name: 'edit',
-  argumentNames: ['path'],
-  flags: [messageFlag],
-  summary: 'change a file in your editor',
-  help: `Opens the file at <path> in $VISUAL, $EDITOR or vi, and writes it back if you changed it. A missing file is created, and
-an existing one keeps its lease. If the value did not end with a newline, the one that the editor adds is removed.
-
-Nothing is written, and the exit status is 1, if another client writes or deletes the file meanwhile, or if a running
-program rejects it as its configuration. After any failure, your text remains in a local file, which the error names.
-
-Prints the new revision, and on standard error the changed settings of a configuration document.
-With --json: {"path": PATH, "revision": REV}.`,
-  examples: ['doozer edit /config/nginx.conf', "EDITOR='code --wait' doozer edit /config/web.json"],
-  run: async (context, [given = '']) => {
-    const { printNotice, terminal } = context;
-    const path = parseFileArgument(given);
-    const editor =
-      readEnvVariable(terminal.env, 'VISUAL') ??
-      readEnvVariable(terminal.env, 'EDITOR') ??
-      (terminal.prompt && 'vi');
-    if (editor === undefined)
-      throw new CliError(
-        'Error: there is no terminal for an editor; set EDITOR, or use "doozer put"',
-      );
-    const file = await (await context.connect()).get(path);
-    if (file === null) await warnIfEtcdKey(context, path);
-    const original = file?.body ?? new Uint8Array(0);
-    if (original.includes(0) || decodeExactUtf8(original) === null) {
-      throw new CliError(
-        `Error: ${path} is not UTF-8 text; use "doozer cat" and "doozer put" to change it`,
-      );
-    }
-    // Only this user can read the directory. The name's ending selects the editor's syntax.
-    const directory = await createDraftDirectory();
-    const draftPath = join(
-      directory,
-      `edit-${path
-        .slice(path.lastIndexOf('/') + 1)
-        .slice(-100)
-        .replaceAll(':', '_')}`,
+export const edit: Action = async (context, [given = '']) => {
+  const { printNotice, terminal } = context;
+  const path = parseFileArgument(given);
+  const editor =
+    readEnvVariable(terminal.env, 'VISUAL') ??
+    readEnvVariable(terminal.env, 'EDITOR') ??
+    (terminal.prompt && 'vi');
+  if (editor === undefined)
+    throw new CliError(
+      'Error: there is no terminal for an editor; set EDITOR, or use "doozer put"',
     );
-    await writeFile(draftPath, original, { mode: 0o600 });
-    const exit = await terminal.runEditor(editor, draftPath);
-    const body = removeAddedNewline(
-      original,
-      await readLocalFile(draftPath, valueBytesMaxAt(path)),
+  const file = await (await context.connect()).get(path);
+  if (file === null) await warnIfEtcdKey(context, path);
+  const original = file?.body ?? new Uint8Array(0);
+  if (original.includes(0) || decodeExactUtf8(original) === null) {
+    throw new CliError(
+      `Error: ${path} is not UTF-8 text; use "doozer cat" and "doozer put" to change it`,
     );
-    const isChanged = Buffer.compare(body, original) !== 0;
-    if (isChanged && exit === 0) {
-      // The draft must be exactly what "put @FILE" should write if this write fails.
-      await writeFile(draftPath, body);
-      await save(context, { path, body, original: file, draftPath });
-    }
-    if (!isChanged || exit === 0) await rm(directory, { recursive: true, force: true });
-    if (exit !== 0) {
-      const kept = isChanged ? `; your text is in ${draftPath}` : '';
-      throw new CliError(
-        `Error: the editor "${editor}" exited with status ${exit}, so nothing was written${kept}`,
-      );
-    }
-    if (!isChanged) printNotice(`doozer: ${path} is unchanged`);
-  },
-});
+  }
+  // Only this user can read the directory. The name's ending selects the editor's syntax.
+  const directory = await createDraftDirectory();
+  const draftPath = join(
+    directory,
+    `edit-${path
+      .slice(path.lastIndexOf('/') + 1)
+      .slice(-100)
+      .replaceAll(':', '_')}`,
+  );
+  await writeFile(draftPath, original, { mode: 0o600 });
+  const exit = await terminal.runEditor(editor, draftPath);
+  const body = removeAddedNewline(original, await readLocalFile(draftPath, valueBytesMaxAt(path)));
+  const isChanged = Buffer.compare(body, original) !== 0;
+  if (isChanged && exit === 0) {
+    // The draft must be exactly what "put @FILE" should write if this write fails.
+    await writeFile(draftPath, body);
+    await save(context, { path, body, original: file, draftPath });
+  }
+  if (!isChanged || exit === 0) await rm(directory, { recursive: true, force: true });
+  if (exit !== 0) {
+    const kept = isChanged ? `; your text is in ${draftPath}` : '';
+    throw new CliError(
+      `Error: the editor "${editor}" exited with status ${exit}, so nothing was written${kept}`,
+    );
+  }
+  if (!isChanged) printNotice(`doozer: ${path} is unchanged`);
+};
 
 function removeAddedNewline(original: Uint8Array, edited: Uint8Array): Uint8Array {
   const [lineFeed, carriageReturn] = [0x0a, 0x0d];

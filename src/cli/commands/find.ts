@@ -2,63 +2,45 @@ import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
-import { revisionFlag } from '../arguments/shared-flags.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { type Json, jsonLine } from '../output/output.ts';
 import { withProgress } from '../output/progress.ts';
-import { byHelp } from '../output/records.ts';
-import { defineCommand } from '../subcommand.ts';
+import type { Action } from '../subcommand.ts';
 
 /** The number of lines that are buffered for one write. */
 const linesPerWrite = 256;
 
-export const find = defineCommand({
-  name: 'find',
-  argumentNames: ['path'],
-  flags: [{ ...revisionFlag, description: 'the revision to read (default -1, the current one)' }],
-  summary: 'list a tree',
-  examples: ['doozer find /config --revision 41'],
-  help: `Prints <path> and the path of every file and directory below it, one per line, all as of one revision. Directories
-come before their contents, and names are in byte order. --revision selects the revision.
-
-The exit status is 0 if the list is complete. That includes a <path> that does not exist, which is reported on standard
-error. After any other failure the list may be incomplete, and the status is not 0.
-
-With --json, each line is {"path": PATH, "kind": "directory"} or {"path": PATH, "kind": "file", "revision": REV,
-"size": LEN}.
-${byHelp}`,
-  run: async (context, [path = '']) => {
-    const { connect, isJson, printNotice, revision, terminal } = context;
-    const client = await connect();
-    const at = revision ?? (await client.revision());
-    const lines: string[] = [];
-    const print = async (): Promise<void> => {
-      if (lines.length > 0) await terminal.write(lines.splice(0).join(''));
-    };
-    let count = 0;
-    // No progress line is needed when the list itself goes to the terminal.
-    const screen = terminal.isOutputTty === true ? {} : terminal;
-    try {
-      await withProgress(screen, async (show) => {
-        for await (const entry of walkTree(client, path, at)) {
-          lines.push(isJson ? jsonLine(entry) : `${entry.path}\n`);
-          count++;
-          if (lines.length >= linesPerWrite) await print();
-          show(() => `${count} found`);
-        }
-      });
-      await print();
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      await print();
-      if (count > 0) printNotice(`doozer: the list is incomplete: it ends after ${count} lines`);
-      // As in the legacy client, a missing path gives an empty list.
-      if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
-      printNotice(error);
-      await warnIfEtcdKey(context, path);
-    }
-  },
-});
+export const find: Action = async (context, [path = '']) => {
+  const { connect, isJson, printNotice, revision, terminal } = context;
+  const client = await connect();
+  const at = revision ?? (await client.revision());
+  const lines: string[] = [];
+  const print = async (): Promise<void> => {
+    if (lines.length > 0) await terminal.write(lines.splice(0).join(''));
+  };
+  let count = 0;
+  // No progress line is needed when the list itself goes to the terminal.
+  const screen = terminal.isOutputTty === true ? {} : terminal;
+  try {
+    await withProgress(screen, async (show) => {
+      for await (const entry of walkTree(client, path, at)) {
+        lines.push(isJson ? jsonLine(entry) : `${entry.path}\n`);
+        count++;
+        if (lines.length >= linesPerWrite) await print();
+        show(() => `${count} found`);
+      }
+    });
+    await print();
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    await print();
+    if (count > 0) printNotice(`doozer: the list is incomplete: it ends after ${count} lines`);
+    // As in the legacy client, a missing path gives an empty list.
+    if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
+    printNotice(error);
+    await warnIfEtcdKey(context, path);
+  }
+};
 
 type TreeEntry = { readonly path: string; readonly [key: string]: Json };
 

@@ -1,139 +1,105 @@
 import type { Event } from '../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../core/documents/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import type { Flag } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
-import { atFlag } from '../arguments/shared-flags.ts';
 import { readVersionNotes, type VersionNote } from '../config/history.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { byHelp, formatAuthor, recordJson } from '../output/records.ts';
+import { formatAuthor, recordJson } from '../output/records.ts';
 import {
   findOldestRevision,
   findTimeOfRevision,
   readChangesBefore,
   watchFromOldest,
 } from '../retained-history.ts';
-import { type CommandContext, defineCommand } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 import { parseTimeOption } from '../times/time-option.ts';
 import { printPastFiles } from './history-at.ts';
 
-const flagTable = [
-  atFlag,
-  {
-    name: 'by',
-    valuePlaceholder: 'name',
-    isRepeatable: true,
-    description: 'show only changes by the client with this name or address; may be repeated',
-  },
-  {
-    name: 'since',
-    valuePlaceholder: 'time',
-    description: 'show only changes since this time: 1h, 17:29, yesterday, or "2026-12-01 10:00"',
-  },
-] as const satisfies Flag[];
+type Context = CommandContext<HistoryOptions>;
 
-type Context = CommandContext<typeof flagTable>;
+type HistoryOptions = {
+  readonly at?: string;
+  readonly by: readonly string[];
+  readonly since?: string;
+};
 
-export const history = defineCommand({
-  name: 'history',
-  argumentNames: ['path'],
-  flags: flagTable,
-  summary: 'show who changed what, and when',
-  help: `Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
-also be a glob, as in "doozer history '/config/*'". If it is a configuration document, a terminal also shows the changed
-settings, without likely secrets, and the change's message.
-
---by selects the changes of one client, by name or address. --since selects those after a time: 1h, 2d, or a timestamp
-such as "2026-12-01 10:00".
-
-With --at, prints the file as it was at a revision, a timestamp, or a time ago such as 1h. For a glob, prints the paths
-that existed then. Write an etcd revision as etcd:REVISION. To return files to an earlier state, use "doozer undo".
-
-  doozer history --at 41 /config/db
-  doozer history --json --at 1h '/config/**'
-
-The nodes' --history sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
-
-With --json, prints one line per change, in the format of "doozer watch". For a document, it adds "settings" and "message".
-${byHelp}`,
-  run: async (context, [given = '']) => {
-    const { connect, isJson, printNotice, print } = context;
-    const path = checkPathArgument(given);
-    const { at } = context.flags;
-    if (at !== null) return printPastFiles(context, path, at);
-    const createFilter = parseFilterFlags(context);
-    const matchesFilter = createFilter();
-    const client = await connect();
-    const to = await client.revision();
-    const range = { from: to === 0 ? 1 : await findOldestRevision(client), to };
-    const isGlob = /[*?]/.test(path);
-    const root = path.replace(/\/+$/, '');
-    const glob = isGlob ? path : `${root || '/'}**`;
-    const matchesPath = (event: Pick<Event, 'kind' | 'path'>): boolean =>
-      event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
-    // In a pipe, the author is always the last column.
-    const hasNotes = isJson || context.terminal.isOutputTty === true;
-    const isDocument = !isGlob && formatOfDocument(root) !== null;
-    const describe = hasNotes && isDocument ? await readVersionNotes(client, root) : null;
-    const rows: string[][] = [];
-    let count = 0;
-    const deletedPaths = new Set<string>();
-    for await (const event of watchFromOldest(client, glob, range, describe !== null)) {
-      if (!matchesPath(event) || !matchesFilter(event)) continue;
-      count++;
-      // The cluster itself deletes only files with a lease, which must not be restored.
-      if (event.kind === 'delete' && event.by) deletedPaths.add(event.path);
-      else deletedPaths.delete(event.path);
-      const note = (await describe?.(event)) ?? null;
-      if (isJson) await print('', { ...recordJson(event), ...(note && toNoteFields(note)) });
-      else rows.push([...toRow(event), ...(note === null ? [] : [formatNote(note)])]);
-    }
-    if (!isJson) await print(formatTable(rows), null);
-    const { from } = range;
-    let olderCount = 0;
-    if (from > 1) {
-      const matchesOlder = createFilter();
-      for await (const change of readChangesBefore(client, glob, from))
-        if (matchesPath(change) && matchesOlder(change)) olderCount++;
-    }
-    if (count + olderCount === 0)
-      printNotice(`doozer: no matching changes to ${path} in the retained history`);
-    if (count + olderCount === 0) await warnIfEtcdKey(context, path);
-    if (deletedPaths.size > 0 && !isClusterPath(path))
-      printNotice(
-        `doozer: to list the deletions that can be undone, run: ${formatDoozerCommand(context, 'undo', path)}`,
-      );
-    if (from > 1) {
-      const sinceMs = await findTimeOfRevision(client, from, to);
-      const when =
-        sinceMs === null
-          ? ''
-          : `: ${formatElapsed(Date.now() - sinceMs)} ago, at ${formatTimestamp(sinceMs)}`;
-      printNotice(`doozer: the retained history starts at revision ${from}${when}`);
-    }
-    if (olderCount > 0)
-      printNotice(
-        `doozer: ${olderCount} earlier ${olderCount === 1 ? 'change is' : 'changes are'} retained only for an undo, without those of counters and files with a lease, or most of busy files; see: ${formatDoozerCommand(context, 'undo', path)}`,
-      );
-    return status.done;
-  },
-});
+export const history: Action<HistoryOptions> = async (context, [given = '']) => {
+  const { connect, isJson, printNotice, print } = context;
+  const path = checkPathArgument(given);
+  const { at } = context.options;
+  if (at !== undefined) return printPastFiles(context, path, at);
+  const createFilter = parseFilterOptions(context);
+  const matchesFilter = createFilter();
+  const client = await connect();
+  const to = await client.revision();
+  const range = { from: to === 0 ? 1 : await findOldestRevision(client), to };
+  const isGlob = /[*?]/.test(path);
+  const root = path.replace(/\/+$/, '');
+  const glob = isGlob ? path : `${root || '/'}**`;
+  const matchesPath = (event: Pick<Event, 'kind' | 'path'>): boolean =>
+    event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
+  // In a pipe, the author is always the last column.
+  const hasNotes = isJson || context.terminal.isOutputTty === true;
+  const isDocument = !isGlob && formatOfDocument(root) !== null;
+  const describe = hasNotes && isDocument ? await readVersionNotes(client, root) : null;
+  const rows: string[][] = [];
+  let count = 0;
+  const deletedPaths = new Set<string>();
+  for await (const event of watchFromOldest(client, glob, range, describe !== null)) {
+    if (!matchesPath(event) || !matchesFilter(event)) continue;
+    count++;
+    // The cluster itself deletes only files with a lease, which must not be restored.
+    if (event.kind === 'delete' && event.by) deletedPaths.add(event.path);
+    else deletedPaths.delete(event.path);
+    const note = (await describe?.(event)) ?? null;
+    if (isJson) await print('', { ...recordJson(event), ...(note && toNoteFields(note)) });
+    else rows.push([...toRow(event), ...(note === null ? [] : [formatNote(note)])]);
+  }
+  if (!isJson) await print(formatTable(rows), null);
+  const { from } = range;
+  let olderCount = 0;
+  if (from > 1) {
+    const matchesOlder = createFilter();
+    for await (const change of readChangesBefore(client, glob, from))
+      if (matchesPath(change) && matchesOlder(change)) olderCount++;
+  }
+  if (count + olderCount === 0)
+    printNotice(`doozer: no matching changes to ${path} in the retained history`);
+  if (count + olderCount === 0) await warnIfEtcdKey(context, path);
+  if (deletedPaths.size > 0 && !isClusterPath(path))
+    printNotice(
+      `doozer: to list the deletions that can be undone, run: ${formatDoozerCommand(context, 'undo', path)}`,
+    );
+  if (from > 1) {
+    const sinceMs = await findTimeOfRevision(client, from, to);
+    const when =
+      sinceMs === null
+        ? ''
+        : `: ${formatElapsed(Date.now() - sinceMs)} ago, at ${formatTimestamp(sinceMs)}`;
+    printNotice(`doozer: the retained history starts at revision ${from}${when}`);
+  }
+  if (olderCount > 0)
+    printNotice(
+      `doozer: ${olderCount} earlier ${olderCount === 1 ? 'change is' : 'changes are'} retained only for an undo, without those of counters and files with a lease, or most of busy files; see: ${formatDoozerCommand(context, 'undo', path)}`,
+    );
+  return status.done;
+};
 
 /** Reads --by and --since. The result creates a filter for one series of changes, oldest first. */
-function parseFilterFlags({
-  flags,
+function parseFilterOptions({
+  options,
   printNotice,
 }: Context): () => (event: Pick<Event, 'by'>) => boolean {
-  const { by: names, since } = flags;
-  const sinceMs = since === null ? 0 : parseSince(since, printNotice);
+  const { by: names, since } = options;
+  const sinceMs = since === undefined ? 0 : parseSince(since, printNotice);
   return () => {
     // The cluster's own changes have no timestamp, so they count as being as recent as the change
     // before them.
-    let isRecent = since === null;
+    let isRecent = since === undefined;
     return ({ by }) => {
       isRecent ||= (by?.time ?? 0) >= sinceMs;
       return (

@@ -2,15 +2,13 @@
 
 import type { Client, FileStat } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
-import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount } from '../files/listing.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import { byHelp } from '../output/records.ts';
-import { type CommandContext, defineCommand } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The number of entries whose metadata is requested concurrently. */
 const concurrentStatsMax = 64;
@@ -18,66 +16,33 @@ const concurrentStatsMax = 64;
 type DirectoryEntry = { readonly name: string; readonly path: string; readonly stat: FileStat };
 type TreeAtRevision = { readonly client: Client; readonly revision: number };
 
-export const ls = defineCommand({
-  name: 'ls',
-  argumentNames: ['[path]'],
-  flags: [
-    {
-      name: 'long',
-      aliases: ['l'],
-      valuePlaceholder: null,
-      description: "also print each file's revision, size and author",
-    },
-  ],
-  summary: 'list a directory',
-  help: `Prints the names in the directory <path> (default /), one per line, in byte order and all as of one revision. The name
-of a directory ends with a slash. Exit status 1 if <path> does not exist.
+type LsOptions = { readonly long?: boolean };
 
-With --long, a line has the revision, the size in bytes, the name and, if known, the client that wrote the file and
-when. A directory has "-" and its number of entries. With --json, each line is as for "doozer stat".
-${byHelp}`,
-  examples: ['doozer ls /config', 'doozer ls -l /config'],
-  run: (context, [path = '/']) =>
-    printListing(context, path, async function* (snapshot, top) {
-      for await (const entry of top.stat.kind === 'file'
-        ? [top]
-        : readDirectory(snapshot, top.path)) {
-        yield context.isJson
-          ? formatJson(entry)
-          : `${context.flags.long ? formatLong(entry) : formatName(entry)}\n`;
-      }
-    }),
-});
+export const ls: Action<LsOptions> = (context, [path = '/']) =>
+  printListing(context, path, async function* (snapshot, top) {
+    for await (const entry of top.stat.kind === 'file'
+      ? [top]
+      : readDirectory(snapshot, top.path)) {
+      yield context.isJson
+        ? formatJson(entry)
+        : `${context.options.long ? formatLong(entry) : formatName(entry)}\n`;
+    }
+  });
 
-export const tree = defineCommand({
-  name: 'tree',
-  argumentNames: ['[path]'],
-  flags: [
-    {
-      name: 'depth',
-      aliases: ['L'],
-      valuePlaceholder: 'count',
-      description: 'show only this many levels',
-      parse: parseWholeFlag,
-    },
-  ],
-  summary: 'draw a directory tree',
-  help: `Draws <path> (default /) and everything below it, as of one revision. Exit status 1 if <path> does not exist. With
---json, each line is as for "doozer stat". For a plain list of paths, use "doozer find".`,
-  examples: ['doozer tree /config', 'doozer tree --depth 2'],
-  run: (context, [path = '/']) =>
-    printListing(context, path, async function* (snapshot, top) {
-      const { flags, isJson } = context;
-      yield isJson ? formatJson(top) : `${top.path}\n`;
-      let files = top.stat.kind === 'file' ? 1 : 0;
-      const depth = flags.depth ?? Number.POSITIVE_INFINITY;
-      for await (const [branch, entry] of walkBranches(snapshot, top, '', depth)) {
-        if (entry.stat.kind === 'file') files++;
-        yield isJson ? formatJson(entry) : `${branch}${formatName(entry)}\n`;
-      }
-      if (!isJson) yield `\n${formatFileCount(files)}\n`;
-    }),
-});
+type TreeOptions = { readonly depth?: number };
+
+export const tree: Action<TreeOptions> = (context, [path = '/']) =>
+  printListing(context, path, async function* (snapshot, top) {
+    const { options, isJson } = context;
+    yield isJson ? formatJson(top) : `${top.path}\n`;
+    let files = top.stat.kind === 'file' ? 1 : 0;
+    const depth = options.depth ?? Number.POSITIVE_INFINITY;
+    for await (const [branch, entry] of walkBranches(snapshot, top, '', depth)) {
+      if (entry.stat.kind === 'file') files++;
+      yield isJson ? formatJson(entry) : `${branch}${formatName(entry)}\n`;
+    }
+    if (!isJson) yield `\n${formatFileCount(files)}\n`;
+  });
 
 async function printListing(
   context: CommandContext,

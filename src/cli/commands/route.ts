@@ -26,108 +26,66 @@ import {
   routesDirectory,
   wildcardLabel,
 } from '../../core/services/index.ts';
-import { messageFlag, tagFlag } from '../arguments/shared-flags.ts';
 import { createRouteInspector } from '../operators/route-instances.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import { type CommandContext, defineCommand } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The maximum number of attempts when other clients change the same host's routes concurrently. */
 const attemptsMax = 20;
 
-export const route = defineCommand({
-  name: 'route',
-  argumentNames: ['[host/path]', '[service]'],
-  flags: [
-    { ...tagFlag, description: 'use only the instances with this tag, such as blue' },
-    {
-      name: 'sticky',
-      valuePlaceholder: null,
-      description: 'send each client to the same instance, using a cookie',
-    },
-    { name: 'https', valuePlaceholder: null, description: 'redirect plain HTTP requests to HTTPS' },
-    {
-      name: 'strip',
-      valuePlaceholder: null,
-      description: 'remove the path prefix before forwarding a request',
-    },
-    {
-      name: 'close',
-      valuePlaceholder: null,
-      description:
-        'never reuse a connection to an instance; for servers that may leave a request body unread',
-    },
-    {
-      name: 'share',
-      valuePlaceholder: null,
-      description:
-        'reuse a connection for other clients after a request with a body; only for servers that read or discard every body',
-    },
-    { name: 'remove', valuePlaceholder: null, description: 'remove the route' },
-    messageFlag,
-  ],
-  summary: 'route requests for a host and path to a service',
-  help: `Sets the service to which "doozer gateway" forwards requests for a host, or for a path prefix on that host. The longest
-prefix wins; "/api" matches /api and /api/x, but not /apix. The host "*.shop.example" matches every name below
-shop.example that has no routes, and "-" matches all remaining hosts.
+type RouteOptions = {
+  readonly tag: readonly string[];
+  readonly sticky?: boolean;
+  readonly https?: boolean;
+  readonly strip?: boolean;
+  readonly close?: boolean;
+  readonly share?: boolean;
+  readonly remove?: boolean;
+};
 
-  doozer route shop.example web            routes the whole host
-  doozer route shop.example/api api        routes one path prefix
-  doozer route --tag blue shop.example web  uses only instances with the tag
-  doozer route --remove shop.example/api    removes a route
-
-Setting a route replaces its tag and options. Changes apply immediately to new requests. On a gateway's own machine,
-NAME.localhost and NAME.service.doozer reach the service NAME without a route.
-
-Without arguments, lists all routes, and warns about those without a usable instance: one that is passing and in rotation.
-A terminal also shows their number. With --json, each line is {"host", "path", "service", "tag", "usable"}, and has
-"sticky", "https", "strip", "close" or "share" if that option is set.`,
-  run: async (context, [hostAndPath, service]) => {
-    if (hostAndPath === undefined) return print(context);
-    const { host, prefix } = parseHostAndPath(hostAndPath);
-    const isRemoval = context.flags.remove;
-    const target = isRemoval ? null : parseTarget(service, context.flags.tag.at(-1) ?? null);
-    const to = target && createRoute(prefix, target, (option) => context.flags[option]);
-    if (to?.strip === '/') {
-      throw new CliError(
-        'Error: --strip needs a path prefix, as in shop.example/api',
-        status.usage,
-      );
-    }
-    if (to?.close && to.share) {
-      throw new CliError(
-        'Error: --close never reuses a connection, so it cannot be combined with --share',
-        status.usage,
-      );
-    }
-    if (isRemoval && routeOptions.some((option) => context.flags[option])) {
-      throw new CliError(
-        'Error: --remove removes the whole route; to drop an option, set the route again without it',
-        status.usage,
-      );
-    }
-    if (isRemoval && service !== undefined) {
-      throw new CliError(
-        'Error: --remove takes only a host and path, without a service',
-        status.usage,
-      );
-    }
-    const client = await context.connect();
-    const before = await updateRoute(client, host.replace('*', wildcardLabel), prefix, to);
-    const existed = before !== undefined;
-    if (to === null && !existed) {
-      throw new CliError(`Error: there is no route ${host}${prefix}`, status.not);
-    }
-    const now = to === null ? null : formatTarget(to);
-    const was = existed ? formatTarget(before) : null;
-    const text = now === null ? `removed, was ${was}` : was === null ? now : `${now}, was ${was}`;
-    await context.print(`${host}${prefix}  ${text}\n`, { host, path: prefix, ...routeToJson(to) });
-    const found = to && (await createRouteInspector(client)(to));
-    if (found?.reason) warnUnserved(context, host + prefix, found.reason);
-    return status.done;
-  },
-});
+export const route: Action<RouteOptions> = async (context, [hostAndPath, service]) => {
+  if (hostAndPath === undefined) return print(context);
+  const { host, prefix } = parseHostAndPath(hostAndPath);
+  const isRemoval = context.options.remove;
+  const target = isRemoval ? null : parseTarget(service, context.options.tag.at(-1) ?? null);
+  const to = target && createRoute(prefix, target, (option) => context.options[option] === true);
+  if (to?.strip === '/') {
+    throw new CliError('Error: --strip needs a path prefix, as in shop.example/api', status.usage);
+  }
+  if (to?.close && to.share) {
+    throw new CliError(
+      'Error: --close never reuses a connection, so it cannot be combined with --share',
+      status.usage,
+    );
+  }
+  if (isRemoval && routeOptions.some((option) => context.options[option])) {
+    throw new CliError(
+      'Error: --remove removes the whole route; to drop an option, set the route again without it',
+      status.usage,
+    );
+  }
+  if (isRemoval && service !== undefined) {
+    throw new CliError(
+      'Error: --remove takes only a host and path, without a service',
+      status.usage,
+    );
+  }
+  const client = await context.connect();
+  const before = await updateRoute(client, host.replace('*', wildcardLabel), prefix, to);
+  const existed = before !== undefined;
+  if (to === null && !existed) {
+    throw new CliError(`Error: there is no route ${host}${prefix}`, status.not);
+  }
+  const now = to === null ? null : formatTarget(to);
+  const was = existed ? formatTarget(before) : null;
+  const text = now === null ? `removed, was ${was}` : was === null ? now : `${now}, was ${was}`;
+  await context.print(`${host}${prefix}  ${text}\n`, { host, path: prefix, ...routeToJson(to) });
+  const found = to && (await createRouteInspector(client)(to));
+  if (found?.reason) warnUnserved(context, host + prefix, found.reason);
+  return status.done;
+};
 
 function formatTarget(to: Route): string {
   const tag = to.tag === null ? [] : [`(${escapeControls(to.tag)})`];

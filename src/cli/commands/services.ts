@@ -15,72 +15,35 @@ import {
   weightFile,
   weightMax,
 } from '../../core/services/index.ts';
-import type { Flag } from '../arguments/flags.ts';
-import { adminFlag } from '../arguments/shared-flags.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import { type CommandContext, defineCommand } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The timeout for fetching a gateway's service table. */
 const gatewayTimeoutMs = 5000;
 
 type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
-const flagTable = [
-  {
-    ...adminFlag,
-    description:
-      'the admin address of the gateway to query if the cluster does not respond (default 127.0.0.1:8047)',
-  },
-  {
-    name: 'weight',
-    valuePlaceholder: 'number',
-    description: "the instance's share of requests, from 0 (none) to 1000; instances start at 100",
-  },
-] as const satisfies Flag[];
+type Context = CommandContext<ServicesOptions>;
 
-type Context = CommandContext<typeof flagTable>;
+type ServicesOptions = { readonly admin?: string; readonly weight?: string };
 
-export const services = defineCommand({
-  name: 'services',
-  argumentNames: ['[service]', '[instance]'],
-  flags: flagTable,
-  summary: 'print services and their instances',
-  help: `Lists all services, with the unhealthy ones last. With <service>, lists its instances with their address, state and time
-in that state.
-
-  passing   receives requests
-  failing   fails its checks, and receives requests only while no other instance is passing and no other program has its port
-  draining  is shutting down, and receives no new requests
-  out       was taken out of rotation with --weight 0
-  gone      disappeared without deregistering; for a while it is used if there is no other instance
-  ignored   has an invalid file, or the gateway doubts its address; the last column gives the reason
-
-  doozer services --weight 0 web i-7    takes an instance out of rotation until its weight is set back to 100
-  doozer services --weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
-
-If the cluster does not respond, the command queries the local gateway at --admin and reports the age of its data.
-It also reports whether that gateway retains a service that is no longer registered.
-
-With --json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
-Exit status 1 if the service or instance does not exist.`,
-  run: async (context, [service, instance]) => {
-    for (const name of [service, instance]) {
-      const reason = name === undefined ? null : checkServiceName(name);
-      if (reason !== null)
-        throw new CliError(`Error: invalid name "${truncateForMessage(name ?? '')}": ${reason}`);
-    }
-    const { weight } = context.flags;
-    if (weight !== null) return setWeight(context, weight, service, instance);
-    const all = await loadServices(context, service);
-    if (service === undefined) return printAll(context, all);
-    // A script may parse standard error as the one JSON line of the failure.
-    if (!all.has(service) && !context.isJson)
-      context.printNotice(`doozer: ${await describeHolds(context, service)}`);
-    return printOne(context, service, selectInstances(all, service, instance), all);
-  },
-});
+export const services: Action<ServicesOptions> = async (context, [service, instance]) => {
+  for (const name of [service, instance]) {
+    const reason = name === undefined ? null : checkServiceName(name);
+    if (reason !== null)
+      throw new CliError(`Error: invalid name "${truncateForMessage(name ?? '')}": ${reason}`);
+  }
+  const { weight } = context.options;
+  if (weight !== undefined) return setWeight(context, weight, service, instance);
+  const all = await loadServices(context, service);
+  if (service === undefined) return printAll(context, all);
+  // A script may parse standard error as the one JSON line of the failure.
+  if (!all.has(service) && !context.isJson)
+    context.printNotice(`doozer: ${await describeHolds(context, service)}`);
+  return printOne(context, service, selectInstances(all, service, instance), all);
+};
 
 const defaultAdminAddress = '127.0.0.1:8047';
 
@@ -92,7 +55,7 @@ async function loadServices(context: Context, service: string | undefined): Prom
     return await readServices(await context.connect(), service);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.retry === 'never') throw error;
-    const admin = context.flags.admin ?? defaultAdminAddress;
+    const admin = context.options.admin ?? defaultAdminAddress;
     const answer = await fetchGatewayTable(admin);
     if (answer === null) throw error;
     const age = answer.ageMs === null ? 'before it started' : `${formatElapsed(answer.ageMs)} ago`;
@@ -104,10 +67,10 @@ async function loadServices(context: Context, service: string | undefined): Prom
 }
 
 /** The cluster does not know which instances the gateways hold. */
-async function describeHolds({ flags }: Context, service: string): Promise<string> {
-  const admin = flags.admin ?? defaultAdminAddress;
+async function describeHolds({ options }: Context, service: string): Promise<string> {
+  const admin = options.admin ?? defaultAdminAddress;
   const table = await fetchGatewayTable(admin);
-  if (table === null && flags.admin === null)
+  if (table === null && options.admin === undefined)
     return 'a gateway may still use an instance whose registration has expired; to check, run this command on its machine';
   if (table === null) return `the gateway at ${admin} does not respond`;
   const held = (table.services.get(service) ?? []).flatMap(

@@ -7,7 +7,7 @@ import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { applyToDirectory, rejectForgottenName } from './directory.ts';
 import { toStoredBody } from './encoding.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 import { parseBody, updateDocument } from './stored-document.ts';
 import { findTarget } from './target.ts';
 

@@ -15,7 +15,7 @@ import {
 import { writeBuffered } from '../files/buffered-output.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 import {
   type Confirmation,
   confirm,
@@ -57,8 +57,7 @@ export async function makeChange(
   plan: () => Promise<ConfigChange>,
 ): Promise<number> {
   const waitMs = getWaitMs(context);
-  const isOfferMoot =
-    context.isForced && !context.flags['dry-run'] && getProgramsMin(context) === 0;
+  const isOfferMoot = context.isForced && !context.options.dryRun && getProgramsMin(context) === 0;
   const offerMs = isOfferMoot ? Math.min(waitMs, forcedOfferMs) : waitMs;
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
     const change = await plan();
@@ -81,7 +80,7 @@ export async function makeChange(
       return status.not;
     }
     const isOverridden =
-      context.isForced || (context.flags['ignore-silent'] && !hasRejection(offered));
+      context.isForced || (context.options.ignoreSilent && !hasRejection(offered));
     const objection = isOverridden ? null : findObjection(offered);
     if (write === null) {
       const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
@@ -93,7 +92,7 @@ export async function makeChange(
     }
     const mistake = context.isForced ? null : await findMistake(context, outcome, offered);
     if (mistake !== null) return refuse(context, outcome, offered, mistake, '--force');
-    if (context.flags['dry-run']) return reportDryRun(context, outcome, offered);
+    if (context.options.dryRun) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
       throw error;

@@ -24,7 +24,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { type ConfigChange, makeChange } from './change.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 import {
   describeNewSetting,
   type FoundSetting,
@@ -109,8 +109,9 @@ export async function toConfigChange(
   changes: readonly FileChange[],
   doubts: readonly string[] = [],
 ): Promise<ConfigChange> {
-  for (const name of ['if-revision', 'type'] as const) {
-    if (context.flags[name] !== null)
+  const { ifRevision, type } = context.options;
+  for (const [name, value] of Object.entries({ 'if-revision': ifRevision, type })) {
+    if (value !== undefined)
       throw new CliError(
         `doozer: --${name} needs a document, and ${directory} is a directory`,
         status.usage,

@@ -18,19 +18,18 @@ import {
   formatPrograms,
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
-import { getDurationFlag } from '../arguments/durations.ts';
-import { forceFlag } from '../arguments/shared-flags.ts';
+import { parseOptionalDuration } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 
-export const getWaitMs = ({ flags }: ConfigContext): number =>
+export const getWaitMs = ({ options }: ConfigContext): number =>
   Math.ceil(
-    getDurationFlag(flags, 'wait', { minMs: 1, maxMs: limits.configSurveyMsMax }) ??
+    parseOptionalDuration(options.wait, '--wait', { minMs: 1, maxMs: limits.configSurveyMsMax }) ??
       limits.configSurveyMs,
   );
 
-export const getProgramsMin = ({ flags }: ConfigContext): number => flags['min-programs'] ?? 0;
+export const getProgramsMin = ({ options }: ConfigContext): number => options.minPrograms ?? 0;
 
 /** Returns why a survey does not satisfy --min-programs, or `null`. */
 export function findShortage(context: ConfigContext, { programs }: ConfigSurvey): string | null {
@@ -172,14 +171,6 @@ export async function suggestFollowedPath(
   const followers = formatPrograms(siblings.filter((one) => one.path === near));
   return `did you mean ${near}? It is followed by ${followers}`;
 }
-
-export const checkHelp = `A configuration document is first checked by the running programs that follow it, as with "doozer config", and so is any
-other file on a terminal. If one rejects the change, it needs --force, and the exit status is 1.`;
-
-export const skipCheckFlag = {
-  ...forceFlag,
-  description: 'write even if a running program rejects the value',
-} as const;
 
 type OfferedFile = ConfigQuery['files'][number];
 

@@ -1,14 +1,12 @@
 // `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
 import { DocumentError } from '../../core/documents/index.ts';
 import { describeGaps, skipReasons } from '../../core/undo/index.ts';
-import { readFlags } from '../arguments/flags.ts';
 import { directoryPrefix } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
 import { rejectMassDeletion } from '../undo/checks.ts';
-import { undoFlags } from '../undo/flags.ts';
 import { CommandPlan } from '../undo/plan.ts';
 import { parseToRequest, type UndoRequest } from '../undo/request.ts';
 import { beginUndo } from '../undo/run.ts';
@@ -17,7 +15,7 @@ import { fillPlan } from '../undo/sources.ts';
 import { checkArguments } from '../undo/unmatched-arguments.ts';
 import { type ConfigChange, makeChange } from './change.ts';
 import { toConfigChange } from './directory.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 import { parseBody, planDocumentUpdate, requireValid } from './stored-document.ts';
 import { type DocumentName, findTarget } from './target.ts';
 
@@ -27,9 +25,12 @@ export async function rollBack(
 ): Promise<number> {
   const target = await findTarget(context, given);
   const { path } = target;
-  const undo = { ...context, flags: readFlags(undoFlags, context.flags) };
+  const undo = {
+    ...context,
+    options: { ...context.options, etcdPrefix: [], kubernetesNamespace: [] },
+  };
   const selection = parseSelection(undo, [path]);
-  const to = context.flags.to ?? `doozer:${(await findLastChange(context, path)) - 1}`;
+  const to = context.options.to ?? `doozer:${(await findLastChange(context, path)) - 1}`;
   const request = parseToRequest(context, selection, to);
   const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
   return makeChange(context, path, async () => {
@@ -44,7 +45,7 @@ export async function rollBack(
         throw new CliError(
           `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
         );
-      if (context.flags.to === null && plan.changes.length === 0)
+      if (context.options.to === undefined && plan.changes.length === 0)
         throw new CliError(
           `Error: the last write of ${path} left it as it was, so nothing was rolled back; name a version from "doozer history" with --to`,
           status.not,

@@ -13,8 +13,8 @@ import type { ConfigChange } from './change.ts';
 import { setInDirectory } from './directory.ts';
 import { type Edit, EditError, editDocument } from './edit/edit-document.ts';
 import { encodeEdit } from './encoding.ts';
-import type { ConfigContext } from './flags.ts';
 import { describeType, findModel, parseNewValue, type ValueType, valueTypes } from './new-value.ts';
+import type { ConfigContext } from './options.ts';
 import {
   describeNewSetting,
   type FoundSetting,
@@ -32,8 +32,8 @@ export async function setSetting(
   context: ConfigContext,
   [given = '', setting = '', argument]: readonly string[],
 ): Promise<number> {
-  const type = parseValueType(context.flags.type);
-  if (context.flags.remove !== (argument === undefined)) {
+  const type = parseValueType(context.options.type ?? null);
+  if ((context.options.remove === true) !== (argument === undefined)) {
     throw new CliError(
       argument === undefined
         ? "doozer: the value is missing; use: doozer config set <path> <setting> <value>, with '' for an empty one, or --remove"

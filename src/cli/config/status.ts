@@ -3,7 +3,7 @@ import { parsePathArgument } from '../arguments/path-argument.ts';
 import { directoryPrefix } from '../files/listing.ts';
 import { formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 import {
   findShortage,
   getWaitMs,

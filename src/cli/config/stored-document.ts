@@ -11,7 +11,7 @@ import {
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { type ConfigChange, makeChange } from './change.ts';
-import type { ConfigContext } from './flags.ts';
+import type { ConfigContext } from './options.ts';
 import type { DocumentName } from './target.ts';
 
 /** Returns the value of `body`, or the mistake in it. */
@@ -76,10 +76,10 @@ export async function planDocumentUpdate(
   create: CreateVersion,
 ): Promise<ConfigChange> {
   const { path } = name;
-  const expected = context.flags['if-revision'];
+  const expected = context.options.ifRevision;
   const stored = await readStored(context, name);
   const revision = stored?.revision ?? 0;
-  if (expected !== null && expected !== revision) {
+  if (expected !== undefined && expected !== revision) {
     const state = stored === null ? 'does not exist' : `was last written at revision ${revision}`;
     throw new CliError(
       `Error: ${path} ${state}, but --if-revision is ${expected}; nothing was written`,

@@ -1,5 +1,5 @@
 // Collects etcd's flags from the command line and the environment, or from the configuration file.
-import type { ParsedFlags } from '../arguments/flags.ts';
+import type { GivenOptions } from '../arguments/command-line.ts';
 import { readText } from '../doozerd/load-settings.ts';
 import { parseSwitch } from '../doozerd/options.ts';
 import { badUsageError, unusableOptionError } from '../doozerd/setting.ts';
@@ -20,7 +20,7 @@ export const invalidValueError = ({ label, text }: GivenValue, expected: string)
 
 /** Reports the flags that are ignored. @throws CliError for one that is refused. */
 export async function collectFlags(
-  flags: ParsedFlags,
+  flags: GivenOptions,
   env: Terminal['env'],
   warn: Warn,
 ): Promise<GivenFlags> {
@@ -46,7 +46,7 @@ export async function collectFlags(
 
 /** Later entries take precedence. */
 async function listEntries(
-  flags: ParsedFlags,
+  flags: GivenOptions,
   env: Terminal['env'],
   warn: Warn,
 ): Promise<GivenEntry[]> {
@@ -54,7 +54,7 @@ async function listEntries(
     .filter(([name, text]) => name.startsWith('ETCD_') && text)
     .map(([label, text = '']) => ({ flag: findEtcdVariable(label), label, text }))
     .filter(({ flag, label }) => flag !== undefined || !serviceLink.test(label));
-  const words = flags.given
+  const words = flags
     .map(([name, text]) => ({ flag: findEtcdFlag(name), label: `--${name}`, text }))
     .filter(({ flag }) => flag !== undefined);
   const entries = [...variables, ...words];

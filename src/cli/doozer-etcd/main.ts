@@ -1,11 +1,16 @@
+import { Command } from 'commander';
 import { etcdApiVersion, getAdvice } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
-import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
-import { parseGnuFlags } from '../arguments/parse.ts';
+import {
+  type GivenOptions,
+  helpOption,
+  isSwitchOn,
+  readOptions,
+} from '../arguments/command-line.ts';
 import { loadSettings } from '../doozerd/load-settings.ts';
 import { reportMistakes } from '../doozerd/mistakes.ts';
-import { doozerdFlagTable, settingSpecs } from '../doozerd/names.ts';
+import { settingSpecs } from '../doozerd/names.ts';
 import { daemonOptions } from '../doozerd/options.ts';
 import { formatSettings } from '../doozerd/print-config.ts';
 import { badUsageError, settingValue } from '../doozerd/setting.ts';
@@ -32,17 +37,6 @@ export type RunNode = (
   afterStart?: (daemon: Daemon) => Promise<void>,
 ) => Promise<void>;
 
-const flagTable: readonly Flag[] = [
-  ...doozerdFlagTable.filter(({ name }) => ['help', 'version', 'print-config'].includes(name)),
-  ...etcdFlags.flatMap(({ isSwitch, name }) =>
-    [name, `experimental-${name}`].map((spelling) => ({
-      name: spelling,
-      valuePlaceholder: isSwitch ? null : 'value',
-      description: '',
-    })),
-  ),
-];
-
 /** Runs `doozer-etcd`, which starts a normal node from the flags of etcd. @throws CliError */
 export async function doozerEtcd(
   argv: readonly string[],
@@ -51,13 +45,13 @@ export async function doozerEtcd(
   messages: MessageLog,
 ): Promise<void> {
   const flags = parseFlags(argv);
-  if (isFlagOn(flags, 'help')) return terminal.write(formatUsage());
-  if (isFlagOn(flags, 'version'))
+  if (isSwitchOn(flags, 'help')) return terminal.write(formatUsage());
+  if (isSwitchOn(flags, 'version'))
     return terminal.write(formatVersion(await readEtcdVersion(terminal)));
 
   const { warn } = messages;
   const given = await collectFlags(flags, terminal.env, warn);
-  const t = new Translation(given, await loadSettings({ given: [] }, terminal), warn);
+  const t = new Translation(given, await loadSettings([], terminal), warn);
   const name = t.flagValue('name') ?? 'default';
   const path = t.flagValue('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
   const directory = new EtcdDataDirectory(path, t.flagValue('wal-dir'));
@@ -68,7 +62,7 @@ export async function doozerEtcd(
   const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
   const logFormat = t.validatedFlagValue('log-format', /^(json|console)$/, 'json or console');
   reportMistakes(t.settings, options.dataDirectory, { printError: warn });
-  if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
+  if (isSwitchOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
   const initialEtcdData = directory.restoredPeerUrls && directory.readRestoredData();
   const { databasePath, hasDoozerData } = directory;
@@ -106,18 +100,27 @@ export async function doozerEtcd(
 
 /** Ignores all other settings, because installers ask for the version before the node's files exist. */
 async function readEtcdVersion(terminal: Terminal): Promise<string> {
-  const settings = new Map(await loadSettings({ given: [] }, terminal, ['etcd-version']));
+  const settings = new Map(await loadSettings([], terminal, ['etcd-version']));
   // The option is valid only on a node that serves the API.
   settings.set('etcd', { name: '--etcd', source: 'flag', values: ['localhost'] });
   return daemonOptions(settings, releaseVersion()).server?.reportedEtcdVersion ?? etcdApiVersion;
 }
 
-function parseFlags(argv: readonly string[]): ParsedFlags {
-  const flags = parseGnuFlags(argv, flagTable, 'leading');
-  if (flags.kind === 'bad')
-    throw badUsageError(explainDoozerdFlag(flags.unknownName) ?? flags.reason);
-  const [stray] = flags.positionals;
-  if (stray === undefined) return flags;
+function parseFlags(argv: readonly string[]): GivenOptions {
+  const command = new Command().option('-v, --version').option('--print-config');
+  for (const { isSwitch, name } of etcdFlags) {
+    for (const prefix of ['--', '--experimental-'])
+      command.option(`${prefix}${name}${isSwitch ? '' : ' <value>'}`);
+  }
+  const {
+    args: [stray],
+    given,
+    problem,
+  } = readOptions(command, argv, { globalOptions: [helpOption] });
+  if (stray === undefined) {
+    if (problem === null) return given;
+    throw badUsageError(explainDoozerdFlag(problem.unknown?.name) ?? problem.reason);
+  }
   const isProxy = stray === 'gateway' || stray === 'grpc-proxy';
   throw badUsageError(
     isProxy

@@ -1,19 +1,16 @@
 // The command line of `check`, `new-epoch` and `restore`, which can take their settings from the
 // variables and the configuration file of the node.
+import type { Command } from 'commander';
 import { formatShellCommand } from '../../base/index.ts';
 import { tlsVariables } from '../../client/discovery/index.ts';
 import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { createIssuedTlsLoader, parseAuthority } from '../../io/tls/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
-import type { Flag } from '../arguments/flags.ts';
-import { isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
-import { parseGnuFlags } from '../arguments/parse.ts';
+import { type CommandLine, isSwitchOn, lastGiven } from '../arguments/command-line.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
-import { formatHelp } from './help.ts';
 import { loadSettings } from './load-settings.ts';
 import { checkDataDirectory } from './mistakes.ts';
-import { configFlag, helpFlag, settingSpecs } from './names.ts';
 import {
   describeSetting,
   type Setting,
@@ -22,31 +19,15 @@ import {
   unusableOptionError,
 } from './setting.ts';
 
-export type CommandSpec = {
-  readonly name: string;
-  readonly usage: string;
-  readonly description: string;
-  readonly flags: readonly Flag[];
-  /** The settings of the node that the command uses, besides the data directory. */
-  readonly settingNames: readonly string[];
+export type DoozerdContext<Options = unknown> = CommandLine & {
+  readonly options: Options;
+  readonly terminal: Terminal;
 };
 
-export type DoozerdCommandLine = {
-  readonly dataDirectory: string;
-  readonly flags: ParsedFlags;
-  readonly settings: Settings;
-};
-
-/** The flags that all commands have. */
-export const commandFlags: readonly Flag[] = [
-  {
-    name: 'data-dir',
-    valuePlaceholder: 'dir',
-    description: 'the data directory, instead of the argument DIR',
-  },
-  configFlag,
-  helpFlag,
-];
+/** Resolves with the exit status. */
+export type DoozerdAction<Options = unknown> = (
+  context: DoozerdContext<Options>,
+) => Promise<number>;
 
 /** What a command needs to read the backup, and to ask other members whether they are running. */
 export const recoverySettings = [
@@ -61,51 +42,37 @@ export const recoverySettings = [
   'tls-key',
 ];
 
-export const recoveryFlags: readonly Flag[] = [
-  { name: 'backup-key', valuePlaceholder: 'file', description: 'the key that encrypts the backup' },
-  ...settingSpecs.filter(({ name }) => name === 'secret-file'),
-  ...commandFlags,
-];
+export const commandUsageError = (command: Command, reason: string): CliError =>
+  new CliError(`doozerd: ${reason}; usage: doozerd ${command.name()} ${command.usage()}`, 2);
 
-export const commandUsageError = ({ usage }: CommandSpec, reason: string): CliError =>
-  new CliError(`doozerd: ${reason}; usage: doozerd ${usage}`, 2);
-
-/** Resolves with `null` if it printed the help. */
-export async function parseCommand(
-  spec: CommandSpec,
-  words: readonly string[],
-  terminal: Terminal,
-): Promise<DoozerdCommandLine | null> {
-  const flags = parseGnuFlags(words, spec.flags, 'anywhere');
-  if (flags.kind === 'bad') throw commandUsageError(spec, flags.reason);
-  if (isFlagOn(flags, 'help')) {
-    await terminal.write(formatHelp(spec.usage, spec.description, spec.flags));
-    return null;
-  }
-  const settings = await loadSettings(flags, terminal, ['data-dir', ...spec.settingNames]);
-  const [argument, more] = flags.positionals;
+/** Returns the data directory, and those settings of the node that are named. @throws CliError */
+export async function loadCommandSettings(
+  { args: [argument, more], command, given, terminal }: DoozerdContext,
+  names: readonly string[],
+): Promise<{ readonly dataDirectory: string; readonly settings: Settings }> {
+  const settings = await loadSettings(given, terminal, ['data-dir', ...names]);
   const extra = settings.get('data-dir')?.source === 'flag' ? argument : more;
-  if (extra !== undefined) throw commandUsageError(spec, `unexpected argument "${extra}"`);
+  if (extra !== undefined) throw commandUsageError(command, `unexpected argument "${extra}"`);
   const configured = settingValue(settings, 'data-dir');
   const dataDirectory = argument ?? (configured === 'none' ? null : configured);
-  if (!dataDirectory) throw commandUsageError(spec, 'a directory is required');
+  if (!dataDirectory) throw commandUsageError(command, 'a directory is required');
   if (argument === undefined) checkDataDirectory(settings);
-  return { dataDirectory, flags, settings };
+  return { dataDirectory, settings };
 }
 
 /** Returns a shell command that repeats a command from any working directory. */
 export function formatRepetition(
-  spec: CommandSpec,
-  flags: ParsedFlags,
+  { args, command, given }: CommandLine,
   replacedValues: Readonly<Record<string, string>> = {},
 ): string {
-  const options = spec.flags.flatMap(({ name, valuePlaceholder }) => {
-    if (valuePlaceholder === null) return isFlagOn(flags, name) ? [`--${name}`] : [];
-    const value = replacedValues[name] ?? lastGiven(flags, name);
-    return value === null ? [] : [`--${name}`, value];
+  const options = command.options.flatMap((option) => {
+    const name = option.name();
+    if (!option.required) return isSwitchOn(given, name) ? [`--${name}`] : [];
+    const value = replacedValues[name] ?? lastGiven(given, name);
+    return value === undefined ? [] : [`--${name}`, value];
   });
-  const command = formatShellCommand(['doozerd', spec.name, ...flags.positionals, ...options]);
-  return `${formatShellCommand(['cd', process.cwd()])} && ${command}`;
+  const words = formatShellCommand(['doozerd', command.name(), ...args, ...options]);
+  return `${formatShellCommand(['cd', process.cwd()])} && ${words}`;
 }
 
 /** The client's TLS variables take precedence over the node's own certificate. */

@@ -1,24 +1,21 @@
 // `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
 import { ClusterError, formatByteSize, formatEpoch, formatShellCommand } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
-import { type Flag, isFlagOn, lastGiven, readFlags } from '../arguments/flags.ts';
 import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
 import type { Terminal } from '../terminal.ts';
 import {
-  type CommandSpec,
-  commandFlags,
   commandUsageError,
-  type DoozerdCommandLine,
+  type DoozerdAction,
+  type DoozerdContext,
   formatRepetition,
-  parseCommand,
+  loadCommandSettings,
   probeCredentials,
-  recoveryFlags,
   recoverySettings,
 } from './command.ts';
 import { describeLostValue } from './lost-values.ts';
-import { settingValue } from './setting.ts';
+import { type Settings, settingValue } from './setting.ts';
 
 /**
  * The exit statuses of `doozerd check`. A node can start on a damaged directory, but not on an
@@ -26,73 +23,41 @@ import { settingValue } from './setting.ts';
  */
 export const checkStatus = { sound: 0, damaged: 1, unusable: 2 } as const;
 
-export const checkCommand: CommandSpec = {
-  name: 'check',
-  usage: 'check [--json] DIR',
-  description: 'Reports the contents of a data directory and any damage, without changing it.',
-  flags: [{ name: 'json', valuePlaceholder: null, description: 'print JSON' }, ...commandFlags],
-  settingNames: [],
+type NewEpochOptions = {
+  readonly yes?: boolean;
+  readonly force?: boolean;
+  readonly afterEpoch?: string;
+  readonly copy?: boolean;
 };
 
-const newEpochFlags = [
-  {
-    name: 'yes',
-    valuePlaceholder: null,
-    description: 'start the new epoch instead of only showing the plan',
-  },
-  {
-    name: 'backup',
-    valuePlaceholder: 'store',
-    description: 'the backup store of the cluster, if it has one',
-  },
-  {
-    name: 'force',
-    valuePlaceholder: null,
-    description: 'proceed even if the backup has other writes, and supersede any running cluster',
-  },
-  {
-    name: 'after-epoch',
-    valuePlaceholder: 'n',
-    description: 'with --force, fail unless the backup still has this epoch or a later one',
-  },
-  {
-    name: 'copy',
-    valuePlaceholder: null,
-    description: 'start an independent cluster with a new id, without using the backup',
-  },
-] as const satisfies Flag[];
+export const runCheck: DoozerdAction<{ readonly json?: boolean }> = (context) =>
+  withDataDirectory(context, [], (directory) =>
+    check(directory, context.options.json === true, context.terminal),
+  );
 
-export const newEpochCommand: CommandSpec = {
-  name: 'new-epoch',
-  usage:
-    'new-epoch [--yes] [--backup STORE [--backup-key FILE] [--force [--after-epoch N]] | --copy] DIR',
-  description: 'Makes a stopped node the only voter of a new epoch of its cluster.',
-  flags: [...newEpochFlags, ...recoveryFlags],
-  settingNames: recoverySettings,
-};
-
-export const dataDirectoryCommands: ReadonlySet<string> = new Set(['check', 'new-epoch']);
-
-/** Resolves with the exit status. */
-export async function runDataDirectoryCommand(
-  [name, ...words]: readonly string[],
-  terminal: Terminal,
-): Promise<number> {
-  const spec = name === 'check' ? checkCommand : newEpochCommand;
-  const line = await parseCommand(spec, words, terminal).catch((error: unknown) => {
-    // Status 1 would mean that the directory is damaged.
-    throw error instanceof CliError ? new CliError(error.message, checkStatus.unusable) : error;
-  });
-  if (line === null) return 0;
-  const { dataDirectory } = line;
-  try {
-    if (name === 'check') return await check(dataDirectory, isFlagOn(line.flags, 'json'), terminal);
-    await startNewEpoch(line, terminal);
+export const runNewEpoch: DoozerdAction<NewEpochOptions> = (context) =>
+  withDataDirectory(context, recoverySettings, async (directory, settings) => {
+    await startNewEpoch(context, directory, settings);
     return 0;
+  });
+
+async function withDataDirectory(
+  context: DoozerdContext,
+  settingNames: readonly string[],
+  work: (directory: string, settings: Settings) => Promise<number>,
+): Promise<number> {
+  const { dataDirectory, settings } = await loadCommandSettings(context, settingNames).catch(
+    (error: unknown) => {
+      // Status 1 would mean that the directory is damaged.
+      throw error instanceof CliError ? new CliError(error.message, checkStatus.unusable) : error;
+    },
+  );
+  try {
+    return await work(dataDirectory, settings);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     const what = error.code === 'ERR_LOCKED' ? `a node is running on "${dataDirectory}": ` : '';
-    terminal.printError(`doozerd: ${what}${error.message}`);
+    context.terminal.printError(`doozerd: ${what}${error.message}`);
     return checkStatus.unusable;
   }
 }
@@ -111,21 +76,24 @@ async function check(directory: string, isJson: boolean, terminal: Terminal): Pr
 }
 
 async function startNewEpoch(
-  { dataDirectory, flags, settings }: DoozerdCommandLine,
-  terminal: Terminal,
+  context: DoozerdContext<NewEpochOptions>,
+  dataDirectory: string,
+  settings: Settings,
 ): Promise<void> {
+  const { command, given, options, terminal } = context;
   const [url, keyFile] = [settingValue(settings, 'backup'), settingValue(settings, 'backup-key')];
-  const { copy: isCopy, force: isForced, yes: isConfirmed } = readFlags(newEpochFlags, flags);
+  const {
+    afterEpoch = null,
+    copy: isCopy = false,
+    force: isForced,
+    yes: isConfirmed = false,
+  } = options;
   if (isCopy && isForced)
-    throw commandUsageError(
-      newEpochCommand,
-      '--force is for the real cluster, and --copy for a copy',
-    );
-  const afterEpoch = lastGiven(flags, 'after-epoch');
+    throw commandUsageError(command, '--force is for the real cluster, and --copy for a copy');
   if (afterEpoch !== null && !isForced)
-    throw commandUsageError(newEpochCommand, '--after-epoch needs --force');
+    throw commandUsageError(command, '--after-epoch needs --force');
   if (afterEpoch !== null && !/^\d+$/.test(afterEpoch))
-    throw commandUsageError(newEpochCommand, `--after-epoch needs a number, not "${afterEpoch}"`);
+    throw commandUsageError(command, `--after-epoch needs a number, not "${afterEpoch}"`);
   if (url === null && (isForced || (keyFile !== null && !isCopy))) {
     const option = isForced ? '--force' : '--backup-key';
     throw new CliError(`doozerd: ${option} needs --backup`, checkStatus.unusable);
@@ -135,12 +103,12 @@ async function startNewEpoch(
     isConfirmed,
     afterEpoch: Number(afterEpoch ?? 0),
     ...((isCopy || isForced) && { mode: isCopy ? 'copy' : 'forced' }),
-    remedy: `run \`${formatRepetition(newEpochCommand, flags)}\``,
+    remedy: `run \`${formatRepetition(context)}\``,
     ...(await probeCredentials(settings, terminal)),
     backup:
       url === null ? null : { url, keyFile, keyText: settingValue(settings, 'backup-secret') },
   });
-  const repeated = flags.given.flatMap(([name, value]) =>
+  const repeated = given.flatMap(([name, value]) =>
     ['yes', 'help', 'data-dir', 'copy', 'force'].includes(name) ? [] : [`--${name}`, value],
   );
   const modes = isCopy ? ['--copy'] : isForced ? ['--force'] : [];

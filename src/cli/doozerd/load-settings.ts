@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { decodeTextFile, formatByteSize, limits, showFileName } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import { optionEntries } from '../../server/daemon/config/index.ts';
-import { allGiven, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
+import { allGiven, type GivenOptions, lastGiven } from '../arguments/command-line.ts';
 import type { Terminal } from '../terminal.ts';
 import { nearestSetting, type SettingSpec, settingSpecs, variableName } from './names.ts';
 import { resolveSetting } from './resolve-setting.ts';
@@ -28,7 +28,7 @@ type Environment = Terminal['env'];
  * @throws CliError
  */
 export async function loadSettings(
-  flags: Pick<ParsedFlags, 'given'>,
+  flags: GivenOptions,
   terminal: Pick<Terminal, 'env' | 'printError'>,
   only?: readonly string[],
 ): Promise<Settings> {
@@ -90,9 +90,9 @@ function rejectEmptySecrets(env: Environment, only: readonly string[] | undefine
   }
 }
 
-function fromFlags(flags: Pick<ParsedFlags, 'given'>): Settings {
+function fromFlags(flags: GivenOptions): Settings {
   return new Map(
-    flags.given.map(([name]) => [
+    flags.map(([name]) => [
       name,
       { source: 'flag', name: `--${name}`, values: allGiven(flags, name) },
     ]),
@@ -101,7 +101,7 @@ function fromFlags(flags: Pick<ParsedFlags, 'given'>): Settings {
 
 /** Only warns, because a script may override its own defaults by repeating a flag. */
 function reportRepeatedFlags(
-  flags: Pick<ParsedFlags, 'given'>,
+  flags: GivenOptions,
   { printError }: Pick<Terminal, 'printError'>,
 ): void {
   for (const name of [

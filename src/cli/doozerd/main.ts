@@ -2,8 +2,15 @@ import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { AssertionError, ClusterError, limits, suggestName } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { parseGnuFlags } from '../arguments/parse.ts';
+import {
+  type CommandLine,
+  findSubcommand,
+  isSwitchOn,
+  type OptionProblem,
+  readOptions,
+  toCommanderWords,
+} from '../arguments/command-line.ts';
+import { formatHelp } from '../arguments/help.ts';
 import type { RunNode } from '../doozer-etcd/main.ts';
 import { MessageLog } from '../doozer-etcd/message-log.ts';
 import { CliError } from '../output/cli-error.ts';
@@ -14,14 +21,13 @@ import { hideSecrets, nameProcess, setCommandLine } from '../process/process-nam
 import { noSignals } from '../process/signals.ts';
 import { processTerminal, type Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
-import { dataDirectoryCommands, runDataDirectoryCommand } from './doozerd-data-directory.ts';
-import { doozerdUsage } from './help.ts';
+import { commandUsageError } from './command.ts';
 import { loadSettings } from './load-settings.ts';
 import { reportEtcdVariables, reportMistakes, requireDataDirectory } from './mistakes.ts';
-import { doozerdFlagTable, settingSpecs, variableName } from './names.ts';
+import { settingSpecs, variableName } from './names.ts';
 import { daemonOptions } from './options.ts';
 import { formatSettings } from './print-config.ts';
-import { runRestore } from './restore.ts';
+import { createDoozerdProgram, doozerdDialect } from './program.ts';
 import { badUsageError } from './setting.ts';
 
 /** bin/doozer-etcd.js passes this first, so that both programs share a bundle and its code cache. */
@@ -69,7 +75,7 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
 
 /** Sets V8's flags for the commands that handle as much data as a node. */
 async function prepareHeap(command: string, beforeChange: () => void): Promise<void> {
-  if (command !== 'restore' && command !== 'copier' && !dataDirectoryCommands.has(command)) return;
+  if (!['check', 'new-epoch', 'restore', 'copier'].includes(command)) return;
   const daemon = await import('../../server/daemon/index.ts');
   daemon.fitHeapToHiddenLimit(beforeChange);
   // A restore passes as many values through the process as a busy node does.
@@ -101,33 +107,7 @@ export async function doozerd(
       etcdMessages.selectFormat('text');
       return 0;
     }
-    if (argv[0] === 'restore') return await runRestore(argv.slice(1), terminal);
-    if (dataDirectoryCommands.has(argv[0] ?? ''))
-      return await runDataDirectoryCommand(argv, terminal);
-    const flags = parseGnuFlags(argv, doozerdFlagTable, 'leading');
-    if (flags.kind === 'bad')
-      throw badUsageError(explainSecretFlag(flags.unknownName) ?? flags.reason);
-    if (isFlagOn(flags, 'help')) {
-      await terminal.write(doozerdUsage());
-      return 0;
-    }
-    if (isFlagOn(flags, 'version')) {
-      await terminal.write(`doozerd ${releaseVersion()}\n`);
-      return 0;
-    }
-    const [stray] = flags.positionals;
-    if (stray !== undefined) {
-      const near = suggestName(stray, [...dataDirectoryCommands, 'restore']);
-      const hint = near === null ? '' : `: did you mean "doozerd ${near}"?`;
-      throw badUsageError(`unexpected argument "${stray}"${hint}`);
-    }
-    const settings = await loadSettings(flags, terminal);
-    const options = daemonOptions(settings, releaseVersion());
-    reportEtcdVariables(terminal);
-    reportMistakes(settings, options.dataDirectory, terminal);
-    if (isFlagOn(flags, 'print-config')) await terminal.write(formatSettings(settings, options));
-    else await run(options);
-    return 0;
+    return await dispatch(argv, terminal, run);
   } catch (error) {
     if (error instanceof CliError) {
       printFatal(error.message);
@@ -138,10 +118,63 @@ export async function doozerd(
   }
 }
 
-function explainSecretFlag(unknown: string | undefined): string | null {
-  const spec = settingSpecs.find(({ name }) => name === unknown);
-  if (spec === undefined) return null;
-  return `there is no option --${spec.name}, because other users can read the command line; use --${spec.name}-file or ${variableName(spec.name)}`;
+async function dispatch(
+  argv: readonly string[],
+  terminal: Terminal,
+  run: RunNode,
+): Promise<number> {
+  let exit = 0;
+  const program = createDoozerdProgram(
+    (load) =>
+      async function () {
+        exit = await (await load())({ ...line, options: this.opts() as never, terminal });
+      },
+  ).action(() => startNode(line, terminal, run));
+  const subcommand = findSubcommand(program, argv[0] ?? '');
+  const line: CommandLine = readOptions(
+    subcommand ?? program,
+    argv.slice(subcommand ? 1 : 0),
+    doozerdDialect,
+  );
+  const {
+    args: [stray],
+    command,
+    given,
+    problem,
+  } = line;
+  if (subcommand === undefined && stray !== undefined) {
+    const near = suggestName(
+      stray,
+      program.commands.map((one) => one.name()),
+    );
+    const hint = near === null ? '' : `: did you mean "doozerd ${near}"?`;
+    throw badUsageError(`unexpected argument "${stray}"${hint}`);
+  }
+  if (problem !== null)
+    throw subcommand ? commandUsageError(command, problem.reason) : badUsageError(explain(problem));
+  if (isSwitchOn(given, 'help')) await terminal.write(formatHelp(command));
+  else if (isSwitchOn(given, 'version')) await terminal.write(`doozerd ${releaseVersion()}\n`);
+  else await program.parseAsync(toCommanderWords(line, doozerdDialect), { from: 'user' });
+  return exit;
+}
+
+/** Reads the options as they were given, because `--x=false` must override a variable or the file. */
+async function startNode({ given }: CommandLine, terminal: Terminal, run: RunNode): Promise<void> {
+  const settings = await loadSettings(given, terminal);
+  const options = daemonOptions(settings, releaseVersion());
+  reportEtcdVariables(terminal);
+  reportMistakes(settings, options.dataDirectory, terminal);
+  if (isSwitchOn(given, 'print-config')) await terminal.write(formatSettings(settings, options));
+  else await run(options);
+}
+
+function explain({ reason, unknown }: OptionProblem): string {
+  if (unknown === undefined) return reason;
+  const { name, spelling } = unknown;
+  const renamed = settingSpecs.find(({ removedNames }) => removedNames?.includes(name));
+  if (renamed !== undefined) return `unknown option ${spelling}; use --${renamed.name}`;
+  if (!settingSpecs.some((spec) => spec.name === name)) return reason;
+  return `there is no option --${name}, because other users can read the command line; use --${name}-file or ${variableName(name)}`;
 }
 
 /** Starts the node and waits until a signal or a failure stops it. */

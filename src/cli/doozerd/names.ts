@@ -7,7 +7,6 @@ import {
   type OptionSpec,
   optionEntries,
 } from '../../server/daemon/config/index.ts';
-import { type Flag, flagNames } from '../arguments/flags.ts';
 
 /** Units for formatting, largest first. */
 const units = {
@@ -34,8 +33,17 @@ export function formatFlagNumber(value: number, type: NumberSpec['type']): strin
 }
 
 /** A setting of `doozerd`. Its name is also its key in the configuration file. */
-export type SettingSpec = Flag &
-  Pick<OptionSpec, 'isMultiline' | 'secret' | 'variable'> & { readonly isList?: boolean };
+export type SettingSpec = Pick<
+  OptionSpec,
+  'aliases' | 'isMultiline' | 'removedNames' | 'secret' | 'variable'
+> & {
+  readonly name: string;
+  /** The name of the value in the help, or `null` for a switch. */
+  readonly valuePlaceholder: string | null;
+  readonly description: string;
+  readonly shownDefault?: string | undefined;
+  readonly isList?: boolean;
+};
 
 function formatDefault(spec: OptionSpec): string | undefined {
   if (spec.type === 'string') return spec.flagDefault ?? spec.default;
@@ -107,7 +115,7 @@ export function nearestSetting(text: string): string | null {
   const names = new Map<string, string>([['config', 'config']]);
   for (const spec of settingSpecs) {
     const variable = spec.variable?.replace('DOOZER_', '') ?? spec.name;
-    for (const name of [...flagNames(spec), ...(spec.removedNames ?? []), variable])
+    for (const name of [spec.name, ...(spec.aliases ?? []), ...(spec.removedNames ?? []), variable])
       names.set(normaliseName(name), spec.name);
   }
   // The names in `startNode`, and the first part of a group such as `tls`.
@@ -117,34 +125,3 @@ export function nearestSetting(text: string): string | null {
   }
   return names.get(suggestName(normaliseName(text), [...names.keys()]) ?? '') ?? null;
 }
-
-export const configFlag: Flag = {
-  name: 'config',
-  valuePlaceholder: 'file',
-  description: 'read options from this YAML or JSON file',
-};
-
-export const helpFlag: Flag = {
-  name: 'help',
-  aliases: ['h'],
-  valuePlaceholder: null,
-  description: 'print this help',
-};
-
-export const doozerdFlagTable: readonly Flag[] = [
-  configFlag,
-  {
-    name: 'print-config',
-    valuePlaceholder: null,
-    description:
-      'validate each option, print its value and source, and exit; only a start checks the addresses and the data directory',
-  },
-  ...settingSpecs.filter(({ secret }) => secret !== 'whole'),
-  {
-    name: 'fill',
-    valuePlaceholder: 'time',
-    description: 'an option of the original doozer, which has no effect',
-  },
-  { name: 'version', aliases: ['v'], valuePlaceholder: null, description: 'print the version' },
-  helpFlag,
-];

@@ -12,8 +12,8 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
+import { parseGoBoolean } from '../arguments/command-line.ts';
 import { parseAnyDuration } from '../arguments/durations.ts';
-import { parseGoBoolean } from '../arguments/flags.ts';
 import { formatFlagNumber, variableName } from './names.ts';
 import {
   badUsageError,

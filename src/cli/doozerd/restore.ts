@@ -4,74 +4,33 @@ import { parseAddress, parseListenAddress } from '../../client/discovery/index.t
 import { listReachableAddresses } from '../../io/system/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
-import type { Flag } from '../arguments/flags.ts';
-import { readFlags } from '../arguments/flags.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
 import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import type { CliError } from '../output/cli-error.ts';
-import type { Terminal } from '../terminal.ts';
 import {
-  type CommandSpec,
   commandUsageError,
+  type DoozerdContext,
   formatRepetition,
-  parseCommand,
+  loadCommandSettings,
   probeCredentials,
-  recoveryFlags,
   recoverySettings,
 } from './command.ts';
 import { describeSetting, type Settings, settingValue } from './setting.ts';
 
-const flagTable = [
-  {
-    name: 'from',
-    valuePlaceholder: 'store',
-    description:
-      'the backup store: a directory or s3://BUCKET/PREFIX (default: the "backup" setting)',
-  },
-  {
-    name: 'cluster',
-    aliases: ['c'],
-    valuePlaceholder: 'name',
-    description: 'the name or id of the cluster in the store',
-  },
-  {
-    name: 'at',
-    valuePlaceholder: 'when',
-    description: 'the time or revision to restore (default: the latest state)',
-  },
-  {
-    name: 'replace',
-    valuePlaceholder: null,
-    description: 'replace the original cluster, which is permanently lost',
-  },
-  {
-    name: 'force',
-    valuePlaceholder: null,
-    description: 'with --replace, proceed even if the original cluster appears to be running',
-  },
-  {
-    name: 'listen',
-    aliases: ['l'],
-    valuePlaceholder: 'addr',
-    description: 'the address that the node will listen on',
-  },
-] as const satisfies Flag[];
-
-export const restoreCommand: CommandSpec = {
-  name: 'restore',
-  usage: 'restore DIR --from STORE --cluster NAME [--at TIME | --at REVISION] [--replace]',
-  description: 'Creates a data directory from a backup.',
-  flags: [...flagTable, ...recoveryFlags],
-  settingNames: ['cluster', 'listen', 'advertise', ...recoverySettings],
+type RestoreOptions = {
+  readonly from?: string;
+  readonly at?: string;
+  readonly replace?: boolean;
+  readonly force?: boolean;
 };
-const usageError = (reason: string): CliError => commandUsageError(restoreCommand, reason);
 
 /** Resolves with the exit status. */
-export async function runRestore(words: readonly string[], terminal: Terminal): Promise<number> {
-  const line = await parseCommand(restoreCommand, words, terminal);
-  if (line === null) return 0;
-  const { dataDirectory, flags, settings } = line;
-  const { at, force: isForced, from, replace: replacesCluster } = readFlags(flagTable, flags);
+export async function runRestore(context: DoozerdContext<RestoreOptions>): Promise<number> {
+  const { command, options, terminal } = context;
+  const usageError = (reason: string): CliError => commandUsageError(command, reason);
+  const names = ['cluster', 'listen', 'advertise', ...recoverySettings];
+  const { dataDirectory, settings } = await loadCommandSettings(context, names);
+  const { at = null, force: isForced = false, from, replace: replacesCluster = false } = options;
   const url = from ?? settingValue(settings, 'backup');
   const cluster = settingValue(settings, 'cluster');
   if (!url || !cluster) throw usageError('--from and --cluster are required');
@@ -79,14 +38,14 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   if (isForced && !replacesCluster) throw usageError('--force needs --replace');
   const report = (text: string) => terminal.printError(`doozerd: ${text}`);
   const restoreTarget = parseRestorePoint(at, report, usageError);
-  const address = resolveWildcard(restoredAddress(settings));
+  const address = resolveWildcard(restoredAddress(settings, usageError));
   // A relative or local time would mean another state later.
   const exact =
     restoreTarget.kind === 'time' ? { at: new Date(restoreTarget.wallMs).toISOString() } : {};
   const { restoreInto } = await import('../../server/daemon/index.ts');
   try {
     const done = await restoreInto(dataDirectory, {
-      command: formatRepetition(restoreCommand, flags, exact),
+      command: formatRepetition(context, exact),
       url,
       keyFile: settingValue(settings, 'backup-key'),
       keyText: settingValue(settings, 'backup-secret'),
@@ -110,7 +69,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
 }
 
 /** Returns the address under which the node is a member of the restored cluster. */
-function restoredAddress(settings: Settings): string {
+function restoredAddress(settings: Settings, usageError: (reason: string) => CliError): string {
   const parse = (name: string, parser: (text: string) => string | null): string | null => {
     const setting = settings.get(name);
     if (setting === undefined) return null;

@@ -1,7 +1,7 @@
 // The configuration file that all machines of a cluster share, as `doozer init` writes it.
 import { statSync } from 'node:fs';
 import { formatShellCommand } from '../../base/index.ts';
-import { parseGoBoolean } from '../arguments/flags.ts';
+import { parseGoBoolean } from '../arguments/command-line.ts';
 import type { Terminal } from '../terminal.ts';
 import type { Setting, Settings } from './setting.ts';
 

@@ -6,8 +6,11 @@ import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
-export async function runHistoryLimit(context: CommandContext, size: string | null): Promise<void> {
-  const bytes = size === null ? null : parseLimit(size);
+export async function runHistoryLimit(
+  context: CommandContext,
+  [size]: readonly string[],
+): Promise<void> {
+  const bytes = size === undefined ? null : parseLimit(size);
   const client = await context.connect();
   const { disk, etcd, memory } = await readHealth(client);
   if (bytes !== null) {

@@ -9,9 +9,9 @@ import {
 import { CliError, status } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { EtcdContext } from './flags.ts';
 import { toImportedAuth } from './import-auth.ts';
 import { ImportCommands, ImportRejected } from './import-commands.ts';
+import type { EtcdContext } from './options.ts';
 import { SnapshotFile } from './snapshot-file.ts';
 import { checkCluster, checkLimits } from './snapshot-limits.ts';
 import { toProgress, writeSnapshot } from './write-snapshot.ts';
@@ -38,12 +38,12 @@ export async function importSnapshot(context: EtcdContext, path: string): Promis
     const reader = new EtcdSnapshotReader(opened);
     const result = await withProgress(context.terminal, async (show) => {
       const progress = toProgress(show);
-      if (!context.flags['skip-hash-check']) opened.verifyHash(progress('verifying', opened.size));
+      if (!context.options.skipHashCheck) opened.verifyHash(progress('verifying', opened.size));
       const snapshot = reader.readSummary({
         onProgress: (count) => show(() => `${count} changes read`),
       });
       const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
-      const auth = context.flags['skip-users'] ? null : toImportedAuth(snapshot.auth);
+      const auth = context.options.skipUsers ? null : toImportedAuth(snapshot.auth);
 
       const client = await context.connect();
       // The keys of an unfinished import count as used memory until `begin` has removed them.

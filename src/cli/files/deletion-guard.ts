@@ -2,8 +2,6 @@
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
 
 import { formatShellCommand } from '../../base/index.ts';
-import { readFlags } from '../arguments/flags.ts';
-import { yesFlag } from '../arguments/shared-flags.ts';
 import { askYesOrNo } from '../ask.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -40,7 +38,7 @@ export class DeletionGuard {
       needsConfirmation = false,
     }: DeletionGuardOptions = {},
   ) {
-    this.isConfirmed = readFlags([yesFlag], context.flags).yes;
+    this.isConfirmed = context.isConfirmed;
     this.#prompt = prompt ?? undefined;
     this.#isRisky = given.endsWith('/') || needsConfirmation;
     const isUnconfirmed = given.endsWith('/') && !this.isConfirmed && !prompt;

@@ -2,7 +2,6 @@
 import { stat } from 'node:fs/promises';
 import { limits, truncateForMessage } from '../../base/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
-import { readFlags } from '../arguments/flags.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
   type Document,
@@ -15,30 +14,30 @@ import { describeLosses, listApplyWords } from '../formats/losses.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
-import { importFlags } from './import-flags.ts';
+import type { ImportOptions } from './import-options.ts';
 import { readLocalFile } from './input.ts';
 import { directoryPrefix, rejectClusterPath } from './listing.ts';
 import { formatDoozerCommand } from './undo-advice.ts';
 
 export async function readInput(
-  context: CommandContext,
+  context: CommandContext<ImportOptions>,
   file: string,
   path: string,
 ): Promise<DocumentContents> {
   const { printNotice, terminal } = context;
-  const flags = readFlags(importFlags, context.flags);
-  const given = flags.format === null ? null : parseFormatName(flags.format, parsers);
-  const options = {
+  const { options } = context;
+  const given = options.format === undefined ? null : parseFormatName(options.format, parsers);
+  const reading = {
     pathPrefix: directoryPrefix(path),
-    documentNumber: parseDocumentNumber(flags.document),
-    escapesKeys: flags['escape-keys'],
-    nestsKeys: flags.nest,
-    directoryValueName: parseDirectoryValueName(flags['directory-value']),
+    documentNumber: parseDocumentNumber(options.document ?? null),
+    escapesKeys: options.escapeKeys === true,
+    nestsKeys: options.nest === true,
+    directoryValueName: parseDirectoryValueName(options.directoryValue ?? null),
   };
   const { bytes, format, localFile, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(
     { sourceName: source, bytes, format: given ?? format },
-    options,
+    reading,
   );
   for (const one of contents.files.keys()) rejectClusterPath(one);
   if (contents.doubts.length > 0 && !context.isForced)

@@ -1,6 +1,5 @@
 // Prints the command that undoes a change to many files.
 import { ClusterError, formatShellCommand, must } from '../../base/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
 import { maskSecrets } from '../process/process-name.ts';
 import { reachesBackTo } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -64,11 +63,10 @@ export async function withUndo<T>(
 }
 
 /** Formats a `doozer` command for the cluster that this one uses. */
-export function formatDoozerCommand({ flags }: CommandContext, ...words: string[]): string {
-  const cluster = ['a', 'b'].flatMap((name) => {
-    const value = lastGiven(flags, name);
-    return value === null ? [] : [`-${name}`, maskSecrets(value)];
-  });
+export function formatDoozerCommand({ options }: CommandContext, ...words: string[]): string {
+  const cluster = Object.entries({ '-a': options.address, '-b': options.boot }).flatMap(
+    ([name, value]) => (value === undefined ? [] : [name, maskSecrets(value)]),
+  );
   return formatShellCommand(['doozer', ...cluster, ...words]);
 }
 

@@ -11,7 +11,7 @@ import {
   stripHostBrackets,
 } from '../../io/system/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { InitContext } from './flags.ts';
+import type { InitContext } from './options.ts';
 
 export type ClusterPlan = {
   readonly name: string;
@@ -29,7 +29,7 @@ export type ClusterPlan = {
   readonly isStoreDeferred: boolean;
 };
 
-type Flags = InitContext['flags'];
+type Options = InitContext['options'];
 
 /** Fewer voters tolerate no failure. */
 export const votersMin = 3;
@@ -37,15 +37,15 @@ export const votersMin = 3;
 const usageError = (reason: string): CliError => new CliError(`doozer: ${reason}`, status.usage);
 
 /** @throws CliError */
-export function parsePlan(name: string, flags: Flags): ClusterPlan {
+export function parsePlan(name: string, options: Options): ClusterPlan {
   if (!isClusterName(name))
     throw usageError(
       `invalid cluster name "${name}": use letters, digits and characters of ".-_:@+=~,", such as prod`,
     );
-  const seeds = parseSeeds(flags);
-  const seedCount = parseSeedCount(flags, seeds);
-  const store = parseStore(flags);
-  const isStoreDeferred = flags['defer-backup'];
+  const seeds = parseSeeds(options);
+  const seedCount = parseSeedCount(options, seeds);
+  const store = parseStore(options);
+  const isStoreDeferred = options.deferBackup === true;
   if (store === null && isStoreDeferred) throw usageError('--defer-backup needs a backup store');
   // Nothing else would notice a bucket without its scheme.
   if (store !== null && isStoreDeferred && !store.includes('://') && !isAbsolute(store))
@@ -57,8 +57,8 @@ export function parsePlan(name: string, flags: Flags): ClusterPlan {
   return { name, seeds, seedCount, ...listening, dataDirectory, store, isStoreDeferred };
 }
 
-function parseSeeds(flags: Flags): string[] {
-  const texts = flags.seed.flatMap((list) => list.split(','));
+function parseSeeds(options: Options): string[] {
+  const texts = options.seed.flatMap((list) => list.split(','));
   if (texts.length === 0)
     throw usageError('init needs the first servers, as in --seed 10.0.0.1,10.0.0.2,10.0.0.3');
   if (texts.length > limits.votersMax)
@@ -86,9 +86,9 @@ function parseSeed(text: string): string {
   );
 }
 
-function parseSeedCount(flags: Flags, seeds: readonly string[]): number | null {
-  const text = flags['seed-count'];
-  if (text === null) {
+function parseSeedCount(options: Options, seeds: readonly string[]): number | null {
+  const text = options.seedCount;
+  if (text === undefined) {
     if (seeds.length >= votersMin) return null;
     throw usageError(
       `--seed has ${seeds.length} of the ${votersMin} servers that a cluster needs to survive a failure; list more, or add --seed-count ${votersMin} if a DNS name stands for several`,
@@ -124,8 +124,8 @@ function chooseListen(
 }
 
 /** No message quotes the store, because a URL may contain credentials. */
-function parseStore(flags: Flags): string | null {
-  const store = flags.backup;
+function parseStore(options: Options): string | null {
+  const store = options.backup;
   if (!store)
     throw usageError(
       'init needs --backup with s3://BUCKET/PREFIX or a directory that all servers mount; to do without a backup, pass --backup none',

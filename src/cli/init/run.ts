@@ -8,14 +8,17 @@ import { daemonOptions } from '../doozerd/options.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { releaseVersion } from '../version.ts';
 import { formatOperatorFile, formatServerFile, generateSecrets } from './contents.ts';
-import type { InitContext } from './flags.ts';
 import { formatNextSteps, formatStoreCommand } from './next-steps.ts';
+import type { InitContext } from './options.ts';
 import { parsePlan } from './plan.ts';
 import { createPrivateFiles, removeFiles, requireAbsent } from './private-files.ts';
 import { requireOutsideStore, testStore } from './store.ts';
 
-export async function initCluster(context: InitContext, name: string): Promise<void> {
-  const given = parsePlan(name, context.flags);
+export async function initCluster(
+  context: InitContext,
+  [name = '']: readonly string[],
+): Promise<void> {
+  const given = parsePlan(name, context.options);
   const [serverFile, operatorFile] = [`${name}.yaml`, `${name}.env`];
   for (const path of [serverFile, operatorFile]) requireAbsent(path);
   const secrets = generateSecrets(name);
@@ -76,7 +79,7 @@ export async function initCluster(context: InitContext, name: string): Promise<v
 /** Reads the file as a server without variables would. Returns that server's data directory. */
 async function checkServerFile(path: string): Promise<string> {
   const terminal = { env: {}, printError: () => undefined };
-  const settings = await loadSettings({ given: [['config', path]] }, terminal);
+  const settings = await loadSettings([['config', path]], terminal);
   const { dataDirectory } = daemonOptions(settings, releaseVersion());
   reportMistakes(settings, null, terminal);
   return dataDirectory ?? '';

@@ -4,7 +4,7 @@ import { truncateForMessage, unmapIpv4Address } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { CliError } from '../output/cli-error.ts';
-import type { LeaseContext } from './flags.ts';
+import type { LeaseContext } from './options.ts';
 
 /** A field that is `null` matches every lease. */
 export type LeaseFilter = {
@@ -20,8 +20,8 @@ const none = '-';
 export const orNone = (text: string | null): string => text || none;
 
 /** @throws CliError */
-export function parseFilter({ flags, leaseLengthMs }: LeaseContext): LeaseFilter {
-  const { from, kind, owner } = flags;
+export function parseFilter({ options, leaseLengthMs }: LeaseContext): LeaseFilter {
+  const { from, kind = null, owner = null } = options;
   // An unset variable in a script must not select the leases of all anonymous clients.
   if (owner === '') throw invalid('owner', owner, `a client's name, or "${none}"`);
   if (kind !== null && !['lease', 'session', 'etcd'].includes(kind)) {
@@ -29,10 +29,10 @@ export function parseFilter({ flags, leaseLengthMs }: LeaseContext): LeaseFilter
   }
   return {
     owner: owner === none ? '' : owner,
-    address: from === null ? null : parseAddress(from),
+    address: from === undefined ? null : parseAddress(from),
     kind,
     lengthMs: leaseLengthMs,
-    files: flags.empty ? 0 : null,
+    files: options.empty ? 0 : null,
   };
 }
 

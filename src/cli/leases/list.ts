@@ -6,23 +6,23 @@ import { formatElapsed, formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
 import { findLeases, orNone, parseFilter } from './filter.ts';
-import type { LeaseContext } from './flags.ts';
+import type { LeaseContext } from './options.ts';
 import { formatGroups, formatLeakAdvice, groupLeases } from './summary.ts';
 
 type LiveLease = LeaseEntry & { readonly leftMs: number };
 
 /** Runs `doozer lease list`. */
 export async function listLeases(context: LeaseContext): Promise<number> {
-  const { connect, flags, isJson, printNotice, terminal } = context;
+  const { connect, options, isJson, printNotice, terminal } = context;
   const filter = parseFilter(context);
   const client = await connect();
   const found = await findLeases(client, filter);
-  const live = flags.summary ? [] : await addTimeLeft(client, found);
-  const groups = groupLeases(flags.summary ? found : live);
+  const live = options.summary ? [] : await addTimeLeft(client, found);
+  const groups = groupLeases(options.summary ? found : live);
   const [largest] = groups;
   if (largest === undefined) printNotice('doozer: no leases found');
-  else if (isJson) await writeBuffered(terminal, (flags.summary ? groups : live).map(jsonLine));
-  else if (flags.summary) {
+  else if (isJson) await writeBuffered(terminal, (options.summary ? groups : live).map(jsonLine));
+  else if (options.summary) {
     await writeBuffered(terminal, [formatGroups(groups), '\n', formatLeakAdvice(largest, filter)]);
   } else await writeBuffered(terminal, [formatLeases(live), '\n', formatGroups(groups)]);
   return status.done;

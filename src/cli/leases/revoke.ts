@@ -8,7 +8,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findLeases, formatFilter, parseFilter } from './filter.ts';
-import type { LeaseContext } from './flags.ts';
+import type { LeaseContext } from './options.ts';
 
 const attemptsMax = 5;
 /** Bounds the leases, and roughly their files, that are revoked at once, so that other writes are not delayed. */
@@ -34,7 +34,7 @@ export async function revokeSelected(context: LeaseContext): Promise<number> {
     context.printNotice('doozer: no leases found');
     return status.not;
   }
-  if (!context.flags.yes) await confirm(context, leases);
+  if (!context.options.yes) await confirm(context, leases);
   const revoked = await withoutSession(context, (client) => revokeAll(context, client, leases));
   await context.print(`revoked ${formatCount(revoked, 'lease')}\n`, { revoked });
   return status.done;

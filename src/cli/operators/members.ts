@@ -10,11 +10,6 @@ import { formatElapsed } from './table.ts';
 
 export type Member = Health['members'][number];
 
-/** Help text for the commands that take a member. */
-export const targetHelp = `<node> is an id, an id prefix or an address (see "doozer members"). --timeout limits the wait (default 15s); after a timeout,
-the change may still take effect.
-`;
-
 /** The directory of voter slots. */
 export const slotsDirectory = '/ctl/cal';
 

@@ -2,19 +2,19 @@ import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, truncateForMessage } from '../../base/index.ts';
 import { followOwnAddress, parseHostPort } from '../../io/system/index.ts';
 import { parseChecks } from '../arguments/check-options.ts';
-import { getDurationFlag } from '../arguments/durations.ts';
-import type { RunContext } from './flags.ts';
+import { parseOptionalDuration } from '../arguments/durations.ts';
+import type { RunContext } from './options.ts';
 import { runDurationRule, runUsageError } from './usage-error.ts';
 
 const defaultStartMs = 300_000;
 
 /** Returns the program's main `--port`, ignoring the NAME=PORT values that are only registered. */
-export const mainPort = (flags: RunContext['flags']): string | null =>
-  flags.port.findLast((port) => flags.local || !port.includes('=')) ?? null;
+export const mainPort = (options: RunContext['options']): string | null =>
+  options.port.findLast((port) => options.local || !port.includes('=')) ?? null;
 
 /** Returns `--start`, or `null` if it was not given. @throws CliError */
-export const givenStartMs = (flags: RunContext['flags']): number | null =>
-  getDurationFlag(flags, 'start', runDurationRule);
+export const givenStartMs = (options: RunContext['options']): number | null =>
+  parseOptionalDuration(options.start, '--start', runDurationRule);
 
 /**
  * Builds the health checks from `--port`, `--check`, `--alive`, `--watchdog` and `--start`. `address` is
@@ -23,13 +23,13 @@ export const givenStartMs = (flags: RunContext['flags']): number | null =>
  * @throws CliError
  */
 export async function createChecks(
-  flags: RunContext['flags'],
+  options: RunContext['options'],
   address: string | null,
   cwd: string,
 ): Promise<Pick<RunPlan, 'watchHealth' | 'hangOptions' | 'port' | 'getCheckedHost'>> {
-  const port = mainPort(flags);
-  const watchdogMs = getDurationFlag(flags, 'watchdog', runDurationRule);
-  const startupTimeoutMs = givenStartMs(flags) ?? defaultStartMs;
+  const port = mainPort(options);
+  const watchdogMs = parseOptionalDuration(options.watchdog, '--watchdog', runDurationRule);
+  const startupTimeoutMs = givenStartMs(options) ?? defaultStartMs;
   if (port !== null && (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535)) {
     throw runUsageError(
       `invalid --port ${truncateForMessage(port)}: expected a number from 1 to 65535, such as 8080`,
@@ -38,11 +38,11 @@ export async function createChecks(
   const hangOptions = { livenessProbe: null, watchdogMs, startupTimeoutMs };
   if (
     port === null &&
-    !flags.given.some(([name, value]) => value && /^(?:check|alive)/.test(name))
+    !Object.entries(options).some(([name, value]) => /^(?:check|alive)/.test(name) && String(value))
   ) {
     return { watchHealth: null, hangOptions, port: null };
   }
-  const { alive, check } = await parseChecks(flags, port === null ? 'none' : 'tcp', cwd).catch(
+  const { alive, check } = await parseChecks(options, port === null ? 'none' : 'tcp', cwd).catch(
     (error: unknown) => {
       throw runUsageError(errorMessage(error));
     },

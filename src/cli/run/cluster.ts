@@ -11,13 +11,11 @@ import type {
 import { ClusterError } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { Registration } from '../../client/index.ts';
-import { readFlags } from '../arguments/flags.ts';
-import { parseInstanceFlags, withUsageErrors } from '../arguments/instance.ts';
-import { globalFlags } from '../arguments/shared-flags.ts';
+import { parseInstanceOptions, withUsageErrors } from '../arguments/instance.ts';
 import { CliError } from '../output/cli-error.ts';
 import { describeThisProcess, validateLeaseLength } from '../process/hold.ts';
 import { mainPort } from './checks.ts';
-import type { RunContext } from './flags.ts';
+import type { RunContext } from './options.ts';
 import { handleRestartRequests, isRestartDenied } from './restarts.ts';
 import { runUsageError } from './usage-error.ts';
 
@@ -35,10 +33,10 @@ export async function createClusterPlan(
   runDirectory: RunDirectory,
   times: { readonly graceMs: number; readonly stopMs: number },
 ): Promise<Pick<RunPlan, 'env' | 'connectToCluster'> & { readonly serviceAddress: string | null }> {
-  const { bootUri, flags, leaseLengthMs, uri } = context;
+  const { bootUri, options, leaseLengthMs, uri } = context;
   const { name } = runDirectory;
-  const port = mainPort(flags);
-  if (port === null && !flags.one) {
+  const port = mainPort(options);
+  if (port === null && !options.one) {
     throw runUsageError(
       `registering "${name}" needs a port, such as --port 8080; to supervise it on this machine only, use --local`,
     );
@@ -64,7 +62,7 @@ export async function createClusterPlan(
           );
       });
     };
-  if (!flags.one) {
+  if (!options.one) {
     if (service === null) throw new Error('a run without --one must have a port');
     return {
       serviceAddress,
@@ -96,8 +94,12 @@ export async function createClusterPlan(
 }
 
 /** @throws CliError if no cluster was specified and none responds at the default address. */
-export async function checkCluster({ connectOptions, flags, terminal }: RunContext): Promise<void> {
-  if (readFlags(globalFlags, flags).a ?? readEnvVariable(terminal.env, 'DOOZER_URI')) return;
+export async function checkCluster({
+  connectOptions,
+  options,
+  terminal,
+}: RunContext): Promise<void> {
+  if (options.address ?? readEnvVariable(terminal.env, 'DOOZER_URI')) return;
   const { connect } = await import('../../client/connect/index.ts');
   try {
     const client = await connect({ ...(await connectOptions()), openTimeoutMs });
@@ -113,13 +115,13 @@ async function parseService(context: RunContext, name: string, port: string) {
   const { parseAdvertisedAddress, parseServiceAddress } = await import(
     '../../agent/registration/index.ts'
   );
-  const given = context.flags.advertise;
+  const given = context.options.advertise;
   return withUsageErrors(async () => {
-    const checkAddress = parseServiceAddress(port, given !== null);
+    const checkAddress = parseServiceAddress(port, given !== undefined);
     const advertisedAddress =
-      given === null ? checkAddress : parseAdvertisedAddress(given, checkAddress);
-    const ports = context.flags.port.filter((one) => one.includes('='));
-    const instance = parseInstanceFlags(context, name, advertisedAddress, ports);
+      given === undefined ? checkAddress : parseAdvertisedAddress(given, checkAddress);
+    const ports = context.options.port.filter((one) => one.includes('='));
+    const instance = parseInstanceOptions(context, name, advertisedAddress, ports);
     return { service: name, checkAddress, advertisedAddress, instance };
   });
 }

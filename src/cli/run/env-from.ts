@@ -8,7 +8,7 @@ import { isClusterPath } from '../files/listing.ts';
 import { toVariableName } from '../formats/env-names.ts';
 import { toText } from '../formats/format.ts';
 import { describeThisProcess } from '../process/hold.ts';
-import type { RunContext } from './flags.ts';
+import type { RunContext } from './options.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** Returns `null` without `--env-from`. @throws CliError, ERR_BAD_PATH */
@@ -16,11 +16,11 @@ export async function createVariableSource(
   context: RunContext,
   name: string,
 ): Promise<VariableSource | null> {
-  const { allowed, paths } = parseEnvFlags(context.flags);
+  const { allowed, paths } = parseEnvOptions(context.options);
   if (paths.length === 0) return null;
   const options = { ...(await context.connectOptions()), addHint: context.addHint };
   const { stayConnected } = await import('../../agent/registration/index.ts');
-  const hasPeers = !context.flags.local && !context.flags.one;
+  const hasPeers = !context.options.local && !context.options.one;
   let connected: Client | null = null;
   return {
     follow: (report, note, signal) => {
@@ -48,9 +48,9 @@ export async function createVariableSource(
   };
 }
 
-function parseEnvFlags(flags: RunContext['flags']) {
-  const paths = flags['env-from'].map(parsePathArgument);
-  const allowed = flags['env-allow'].flatMap((names) => names.split(','));
+function parseEnvOptions(options: RunContext['options']) {
+  const paths = options.envFrom.map(parsePathArgument);
+  const allowed = options.envAllow.flatMap((names) => names.split(','));
   const example = '--env-from /config/web';
   const tooWide = paths.find((path) => path === '/' || isClusterPath(path));
   if (tooWide !== undefined) {

@@ -1,15 +1,15 @@
 // Implements `--env`, which sets variables for the program but not for its supervisor.
 import { truncateForMessage } from '../../base/index.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { RunContext } from './flags.ts';
+import type { RunContext } from './options.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** The supervisor identifies and fences the program through these. */
 const reservedName = /^DOOZER_(?:RUN_|LOCK_|ALIVE$)/;
 
 /** @throws CliError */
-export function parseEnvOption({ flags }: Pick<RunContext, 'flags'>): Record<string, string> {
-  const entries = flags.env.map((text) => {
+export function parseEnvOption({ options }: Pick<RunContext, 'options'>): Record<string, string> {
+  const entries = options.env.map((text) => {
     const [, name, value = ''] = /^([\w.-]+)=(.*)$/s.exec(text) ?? [];
     if (name === undefined) {
       // The rest may be a secret.

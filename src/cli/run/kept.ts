@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
 import type { DataOptions, KeptDirectorySpec, RunDirectory } from '../../agent/supervisor/index.ts';
 import { showFileName, truncateForMessage } from '../../base/index.ts';
-import { getDurationFlag } from '../arguments/durations.ts';
-import type { RunContext } from './flags.ts';
+import { parseOptionalDuration } from '../arguments/durations.ts';
+import type { RunContext } from './options.ts';
 import { runDurationRule, runUsageError } from './usage-error.ts';
 
 /**
@@ -15,17 +15,17 @@ export async function parseDataOptions(
   context: RunContext,
   runDirectory: RunDirectory,
 ): Promise<DataOptions | null> {
-  const { flags, terminal } = context;
-  const copied = flags.from;
-  const given = [...flags.keep, ...copied];
-  if (copied.length > 0 && (given.length > copied.length || !flags.local)) {
+  const { options, terminal } = context;
+  const copied = options.from;
+  const given = [...options.keep, ...copied];
+  if (copied.length > 0 && (given.length > copied.length || !options.local)) {
     throw runUsageError(
       '--from starts an additional instance, so it needs --local and cannot be combined with --keep',
     );
   }
-  const commands = parseSaveCommands(flags, given.length > 0);
-  const { 'backup-key': keyFile, 'before-save': beforeSaveCommand } = flags;
-  const excludedPaths = flags.exclude.map(parseExcluded);
+  const commands = parseSaveCommands(options, given.length > 0);
+  const { backupKey: keyFile = null, beforeSave: beforeSaveCommand = null } = options;
+  const excludedPaths = options.exclude.map(parseExcluded);
   if (excludedPaths.length > 0 && given.length === copied.length) {
     throw runUsageError(`--exclude needs --keep, as in: ${example}`);
   }
@@ -93,11 +93,11 @@ export async function parseDataOptions(
 
 /** Returns `--unsaved-wait`, or `null` if it was not given. @throws CliError */
 export function parseUnsavedWait(
-  flags: RunContext['flags'],
+  options: RunContext['options'],
   data: DataOptions | null,
 ): number | null {
-  const waitMs = getDurationFlag(flags, 'unsaved-wait', runDurationRule);
-  if (waitMs === null || (data !== null && flags.one)) return waitMs;
+  const waitMs = parseOptionalDuration(options.unsavedWait, '--unsaved-wait', runDurationRule);
+  if (waitMs === null || (data !== null && options.one)) return waitMs;
   throw runUsageError('--unsaved-wait needs --one, and --keep or --save');
 }
 
@@ -116,14 +116,14 @@ function parseExcluded(text: string): string {
 }
 
 /** Returns `--save` and `--load`, or `null` if neither was given. @throws CliError */
-function parseSaveCommands(flags: RunContext['flags'], isStored: boolean) {
-  const [save, load] = [flags.save || null, flags.load || null];
+function parseSaveCommands(options: RunContext['options'], isStored: boolean) {
+  const [save, load] = [options.save || null, options.load || null];
   if (!save && !load) return null;
   if (isStored) throw runUsageError('--save and --load cannot be combined with --keep or --from');
-  if (load && !flags.one) {
+  if (load && !options.one) {
     throw runUsageError('--load needs --one, which records the machine that has the latest data');
   }
-  if (!save || (!load && flags.one)) {
+  if (!save || (!load && options.one)) {
     throw runUsageError(
       '--save and --load must be used together, so that the next machine can load the saved data',
     );

@@ -5,15 +5,15 @@ import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import { errorMessage } from '../../base/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { RunContext } from './flags.ts';
+import type { RunContext } from './options.ts';
 
 export async function printLogs(
-  { flags, isJson, print, terminal }: RunContext,
+  { options, isJson, print, terminal }: RunContext,
   folder: RunDirectory,
 ): Promise<number> {
   const { readLog } = await import('../../agent/supervisor/index.ts');
   const decoder = new TextDecoder();
-  const follow = flags.follow ? terminal.interrupted : null;
+  const follow = options.follow ? terminal.interrupted : null;
   for await (const bytes of readLog(folder, follow)) {
     const text = decoder.decode(bytes, { stream: true });
     if (isJson ? text === '' : bytes.length === 0) continue;

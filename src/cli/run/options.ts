@@ -1,80 +1,43 @@
-import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
-import type { RunContext } from './flags.ts';
-import { runUsageError } from './usage-error.ts';
+import type { CheckOptions } from '../arguments/check-options.ts';
+import type { CommandContext } from '../subcommand.ts';
 
-/** The options that apply only when starting a program. */
-const startOptions = [
-  ...[
-    'advertise',
-    'before-save',
-    'drain',
-    'env',
-    'env-allow',
-    'env-from',
-    'exclude',
-    'from',
-    'id',
-    'keep',
-    'length',
-    'local',
-  ],
-  ...[
-    'load',
-    'meta',
-    'one',
-    'port',
-    'save',
-    'start',
-    'stop-signal',
-    'tag',
-    'unit',
-    'unit-secrets',
-    'watchdog',
-  ],
-  'unsaved-wait',
-  ...[...checkFlags, ...aliveFlags].map(({ name }) => name),
-];
-/** The start options that apply only with a cluster. */
-const clusterOptions = ['advertise', 'drain', 'id', 'length', 'meta', 'tag'];
+export type RunOptions = CheckOptions & {
+  readonly length?: number;
+  readonly grace?: number;
+  readonly backupKey?: string;
+  readonly start?: string;
+  readonly watchdog?: string;
+  readonly advertise?: string;
+  readonly id?: string;
+  readonly tag: readonly string[];
+  readonly port: readonly string[];
+  readonly meta: readonly string[];
+  readonly local?: boolean;
+  readonly one?: boolean;
+  readonly stop?: boolean;
+  readonly restart?: boolean;
+  readonly logs?: boolean;
+  readonly follow?: boolean;
+  readonly signal?: string;
+  readonly forget?: boolean;
+  readonly force?: boolean;
+  readonly env: readonly string[];
+  readonly envFrom: readonly string[];
+  readonly envAllow: readonly string[];
+  readonly unit?: boolean;
+  readonly unitSecrets?: boolean;
+  readonly stopSignal?: string;
+  readonly drain?: string;
+  readonly stopTime?: string;
+  readonly keep: readonly string[];
+  readonly from: readonly string[];
+  readonly exclude: readonly string[];
+  readonly choose?: string;
+  readonly unsavedWait?: string;
+  readonly beforeSave?: string;
+  readonly save?: string;
+  readonly load?: string;
+  readonly state?: string;
+};
 
-/** The options that act on an existing run. */
-const orders = ['stop', 'restart', 'logs', 'signal', 'forget'] as const;
-
-/** Determines the requested action from the flags. @throws CliError if the options conflict. */
-export function parseRunAction(
-  flags: RunContext['flags'],
-): (typeof orders)[number] | 'start' | 'choose' | 'look' {
-  const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
-  const [order, other] = orders.filter((name) =>
-    name === 'signal' ? flags[name] !== null : flags[name],
-  );
-  const start = startOptions.find((name) => given.has(name));
-  if (other !== undefined) throw runUsageError(`--${order} and --${other} cannot be combined`);
-  if (flags.follow && order !== 'logs') {
-    throw runUsageError('--follow needs --logs, as in: doozer run --logs --follow web');
-  }
-  if (flags.given.some(([name]) => name === 'choose')) {
-    const stray = order ?? start;
-    if (stray === undefined) return 'choose';
-    throw runUsageError(
-      `--choose takes no --${stray}: use it while the run waits, as in: doozer run --choose newest shop`,
-    );
-  }
-  if (order !== undefined && start !== undefined) {
-    throw runUsageError(
-      `--${order} takes no --${start}; to change the options, stop the run and start it again`,
-    );
-  }
-  if (flags.local) {
-    if (flags.one) {
-      throw runUsageError(
-        '--one and --local cannot be combined: --one needs a cluster, and --local uses none',
-      );
-    }
-    const stray = clusterOptions.find((name) => given.has(name));
-    if (stray !== undefined) {
-      throw runUsageError(`--${stray} needs a cluster, so it cannot be combined with --local`);
-    }
-  }
-  return order ?? (start === undefined ? 'look' : 'start');
-}
+export type RunContext = CommandContext<RunOptions>;

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { truncateForMessage } from '../../base/index.ts';
-import type { RunContext } from './flags.ts';
+import type { RunContext } from './options.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** These suspend or resume a process, and cannot ask it to exit. */
@@ -17,8 +17,8 @@ function findSignal(text: string): NodeJS.Signals | undefined {
 }
 
 /** Parses `--stop-signal`. @throws CliError */
-export function parseStopSignal(flags: RunContext['flags']): NodeJS.Signals {
-  const text = flags['stop-signal'] ?? 'TERM';
+export function parseStopSignal(options: RunContext['options']): NodeJS.Signals {
+  const text = options.stopSignal ?? 'TERM';
   const name = findSignal(text);
   if (name !== undefined && !jobControl.includes(name)) return name;
   throw runUsageError(
@@ -27,9 +27,9 @@ export function parseStopSignal(flags: RunContext['flags']): NodeJS.Signals {
 }
 
 /** Parses `--signal`, or returns `null` if it was not given. @throws CliError */
-export function parseSignal(flags: RunContext['flags']): NodeJS.Signals | null {
-  const text = flags.signal;
-  const name = text === null ? null : findSignal(text);
+export function parseSignal(options: RunContext['options']): NodeJS.Signals | null {
+  const text = options.signal;
+  const name = text === undefined ? null : findSignal(text);
   if (name !== undefined) return name;
   throw runUsageError(
     `--signal "${truncateForMessage(text ?? '')}" is not a signal; for example: doozer run --signal HUP web`,

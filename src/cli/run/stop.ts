@@ -2,17 +2,21 @@
 import { findUnsaved, getDrainMsMax, type KeptView } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import { limits } from '../../base/index.ts';
-import { durationText, getDurationFlag } from '../arguments/durations.ts';
+import { durationText, parseOptionalDuration } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { RunContext } from './flags.ts';
+import type { RunContext } from './options.ts';
 import { runDurationRule, runUsageError } from './usage-error.ts';
 
 const defaultGraceMs = 10_000;
 const defaultStopMs = 90_000;
 
 /** Returns `--grace` and `--stop-time`, or their defaults. */
-export function parseStopTimes({ flags, graceMs: grace }: RunContext, fallbackMs = defaultStopMs) {
-  const stopMs = getDurationFlag(flags, 'stop-time', runDurationRule) ?? fallbackMs;
+export function parseStopTimes(
+  { options, graceMs: grace }: RunContext,
+  fallbackMs = defaultStopMs,
+) {
+  const stopMs =
+    parseOptionalDuration(options.stopTime, '--stop-time', runDurationRule) ?? fallbackMs;
   const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
   throw runUsageError(
@@ -23,7 +27,10 @@ export function parseStopTimes({ flags, graceMs: grace }: RunContext, fallbackMs
 /** Returns `--drain`, or its default. @throws CliError */
 export function parseDrainTime(context: RunContext): number {
   const { graceMs, stopMs } = parseStopTimes(context);
-  const drainMs = getDurationFlag(context.flags, 'drain', { ...runDurationRule, minMs: 0 });
+  const drainMs = parseOptionalDuration(context.options.drain, '--drain', {
+    ...runDurationRule,
+    minMs: 0,
+  });
   if (drainMs === null) return limits.runDrainMs;
   if (drainMs <= getDrainMsMax(stopMs, graceMs)) return drainMs;
   throw runUsageError(
@@ -46,7 +53,7 @@ export async function sendRunRequest(
   }
   const isActive = before?.program !== null || isSupervised(folder);
   const options = {
-    stopMs: getDurationFlag(context.flags, 'stop-time', runDurationRule),
+    stopMs: parseOptionalDuration(context.options.stopTime, '--stop-time', runDurationRule),
     isForced: context.isForced,
   };
   const reason = isActive ? await sendOrder(folder, order, times, options) : null;

@@ -1,14 +1,18 @@
+import type { Command, Option } from 'commander';
 import { keyForms, logLevels } from '../../base/index.ts';
 import { accessDirectory, keysDirectory, type Path } from '../../core/paths/index.ts';
 import { servicesDirectory } from '../../core/services/index.ts';
-import { parseCommandLine, usedFlags } from '../arguments/command-line.ts';
-import type { BadFlag, ParsedFlags } from '../arguments/flags.ts';
-import { type Flag, shownSpellings } from '../arguments/flags.ts';
-import { parseGnuFlags } from '../arguments/parse.ts';
-import { globalFlags } from '../arguments/shared-flags.ts';
-import { doozerdCommands } from '../doozerd/commands.ts';
-import { doozerdFlagTable } from '../doozerd/names.ts';
-import type { Subcommand } from '../subcommand.ts';
+import type { ClusterOptions } from '../arguments/cluster-address.ts';
+import {
+  type CommandLine,
+  type Dialect,
+  findSubcommand,
+  lastGiven,
+  readCommandLine,
+  readOptions,
+} from '../arguments/command-line.ts';
+import { toDialect } from '../arguments/other-tools.ts';
+import { shellNames } from './scripts.ts';
 
 /** A completion and its description. */
 type Candidate = readonly [word: string, text: string];
@@ -18,125 +22,106 @@ export type Completions =
   | { readonly kind: 'words'; readonly words: readonly Candidate[] }
   /** Completed by the shell itself. */
   | { readonly kind: 'files' | 'folders' | 'programs' }
-  /** Cluster paths that start with `prefix`. `flags` identify the cluster. */
-  | { readonly kind: 'paths'; readonly prefix: string; readonly flags: ParsedFlags }
+  /** Cluster paths that start with `prefix`. */
+  | { readonly kind: 'paths'; readonly prefix: string; readonly cluster: ClusterOptions }
   /** The names of the files in `directory` that start with `prefix`. */
   | {
       readonly kind: 'names';
       readonly directory: Path;
       readonly prefix: string;
-      readonly flags: ParsedFlags;
+      readonly cluster: ClusterOptions;
     };
 
 const nothing: Completions = { kind: 'words', words: [] };
 
-/**
- * Completes a `doozer` command line. `words` are its arguments; the last one, which may be empty,
- * is being completed.
- */
-export function completeDoozer(
-  words: readonly string[],
-  subcommands: readonly Subcommand[],
-): Completions {
-  const partialWord = words.at(-1) ?? '';
-  const { flags, name, subcommand } = parseCommandLine(words.slice(0, -1), subcommands);
-  const table = subcommand === undefined ? globalFlags : usedFlags(subcommand);
-  if (flags.kind === 'bad') {
-    return completeFlagValue(
-      flags,
-      [...table, ...subcommands.flatMap((one) => one.flags ?? [])],
-      partialWord,
-    );
-  }
-  if (subcommand === undefined && name !== undefined) return nothing;
-  if (partialWord.startsWith('-') && !words.slice(0, -1).includes('--')) {
-    return filterByPrefix(partialWord, flagCandidates(table));
-  }
-  return subcommand === undefined
-    ? filterByPrefix(partialWord, subcommandCandidates(subcommands))
-    : completeArgument(subcommand, flags.positionals.length, { flags, partialWord, subcommands });
-}
-
-/** Completes a `doozerd` command line, like `completeDoozer`. */
-export function completeDoozerd(words: readonly string[]): Completions {
-  const typed = words.at(-1) ?? '';
-  const command = doozerdCommands.find(({ name }) => words.length > 1 && name === words[0]);
-  const table = command?.flags ?? doozerdFlagTable;
-  const before = parseGnuFlags(words.slice(command === undefined ? 0 : 1, -1), table, 'anywhere');
-  if (before.kind === 'bad') return completeFlagValue(before, table, typed);
-  if (typed.startsWith('-')) return filterByPrefix(typed, flagCandidates(table));
-  if (command !== undefined) return before.positionals.length === 0 ? { kind: 'folders' } : nothing;
-  const commands = doozerdCommands.map(
-    ({ name }): Candidate => [name, 'operate on a data directory'],
-  );
-  return before.given.length === 0 ? filterByPrefix(typed, commands) : nothing;
-}
-
-/** Completes the value of the flag before the cursor. */
-function completeFlagValue(
-  { given, flagMissingValue }: BadFlag,
-  table: readonly Flag[],
-  typed: string,
-): Completions {
-  const flag = table.find(({ name }) => name === flagMissingValue);
-  const choice = { level: logLevels, form: keyForms, format: ['json', 'yaml', 'env'] }[
-    flag?.valuePlaceholder ?? ''
-  ];
-  if (choice !== undefined) {
-    return filterByPrefix(
-      typed,
-      choice.map((word): Candidate => [word, '']),
-    );
-  }
-  if (flag?.valuePlaceholder === 'glob') {
-    return { kind: 'paths', prefix: typed, flags: { kind: 'parsed', given, positionals: [] } };
-  }
-  if (flag?.valuePlaceholder === 'file') return { kind: 'files' };
-  return ['dir', 'folder', 'store'].includes(flag?.valuePlaceholder ?? '')
-    ? { kind: 'folders' }
-    : nothing;
-}
-
-type CursorContext = {
-  readonly partialWord: string;
-  readonly flags: ParsedFlags;
-  readonly subcommands: readonly Subcommand[];
+/** The values of an argument or an option, by its name in the help. */
+const choicesByName: Readonly<Record<string, readonly string[]>> = {
+  level: logLevels,
+  form: keyForms,
+  format: ['json', 'yaml', 'env'],
+  shell: shellNames,
 };
 
-/** Completes argument number `at` of a command, based on the argument's name. */
-function completeArgument(
-  verb: Subcommand,
-  at: number,
-  { flags, partialWord, subcommands }: CursorContext,
+/** Completes the last of `words`, which may be empty, for the program `name`. */
+export async function complete(
+  doozer: Command,
+  name: string,
+  words: readonly string[],
+): Promise<Completions> {
+  const [before, typed] = [words.slice(0, -1), words.at(-1) ?? ''];
+  const [line, dialect] = await readWords(doozer, name, before);
+  const { args, command, given, problem } = line;
+  if (problem !== null) {
+    const valueName = /<(.*)>/.exec(problem.optionWithoutValue?.flags ?? '')?.[1];
+    return completeValue(valueName ?? '', line, typed);
+  }
+  const declared = command.registeredArguments;
+  if (declared.length === 0 && command.commands.length > 0 && args.length > 0) return nothing;
+  if (typed.startsWith('-') && !before.includes('--')) {
+    const options = new Set([...command.options, ...dialect.globalOptions]);
+    return filterByPrefix(typed, [...options].flatMap(toOptionCandidates));
+  }
+  // A command of doozerd must be the first word.
+  if (declared.length === 0)
+    return name === 'doozerd' && given.length > 0 ? nothing : completeCommand(command, typed);
+  const argument = declared[args.length] ?? declared.find(({ variadic }) => variadic);
+  return completeValue(argument?.name() ?? '', line, typed);
+}
+
+async function readWords(
+  doozer: Command,
+  name: string,
+  words: readonly string[],
+): Promise<[CommandLine, Dialect]> {
+  if (name !== 'doozerd')
+    return [readCommandLine(doozer, words, toDialect(doozer)), toDialect(doozer)];
+  const { createDoozerdProgram, doozerdDialect } = await import('../doozerd/program.ts');
+  const program = createDoozerdProgram();
+  const command = findSubcommand(program, words[0] ?? '');
+  return [
+    readOptions(command ?? program, words.slice(command ? 1 : 0), doozerdDialect),
+    doozerdDialect,
+  ];
+}
+
+/** Completes an argument or the value of an option, by its name in the help. */
+function completeValue(
+  name: string,
+  { args, command, given, problem }: CommandLine,
+  prefix: string,
 ): Completions {
-  const last = verb.argumentNames.at(-1) ?? '';
-  const given = verb.argumentNames[at] ?? (/\.\.\.\]?$/.test(last) ? last : '');
-  const name = given.replace(/^\[|\.{3}\]?$|\]$/g, '');
-  const choice = verb.choicesByArgument?.[name];
-  if (choice !== undefined)
+  const choices = choicesByName[name];
+  if (choices !== undefined)
     return filterByPrefix(
-      partialWord,
-      choice.map((word): Candidate => [word, '']),
+      prefix,
+      choices.map((word) => [word, '']),
     );
+  const cluster = { address: lastGiven(given, 'address'), boot: lastGiven(given, 'boot') };
   switch (name) {
     case 'path':
-    case 'more':
+      // The <path> of an option may be local.
+      return problem === null ? { kind: 'paths', prefix, cluster } : nothing;
     case 'source':
     case 'target':
     case 'glob':
-      return { kind: 'paths', prefix: partialWord, flags };
+      return { kind: 'paths', prefix, cluster };
     case 'space':
-      return { kind: 'names', directory: keysDirectory, prefix: partialWord, flags };
+      return { kind: 'names', directory: keysDirectory, prefix, cluster };
     case 'service':
-      return { kind: 'names', directory: servicesDirectory, prefix: partialWord, flags };
+      return { kind: 'names', directory: servicesDirectory, prefix, cluster };
     case 'account':
-      return flags.positionals[0] === 'add'
-        ? nothing
-        : { kind: 'names', directory: accessDirectory, prefix: partialWord, flags };
-    case 'command':
-      return filterByPrefix(partialWord, subcommandCandidates(subcommands));
+      return { kind: 'names', directory: accessDirectory, prefix, cluster };
+    case 'command': {
+      const parent = args.reduce(
+        (found, word) => found && (findSubcommand(found, word) ?? null),
+        command.parent,
+      );
+      return parent && problem === null ? completeCommand(parent, prefix) : nothing;
+    }
     case 'file':
       return { kind: 'files' };
+    case 'dir':
+    case 'folder':
     case 'store':
       return { kind: 'folders' };
     case 'program':
@@ -151,9 +136,13 @@ const filterByPrefix = (typed: string, words: readonly Candidate[]): Completions
   words: words.filter(([word]) => word.startsWith(typed)),
 });
 
-const subcommandCandidates = (verbs: readonly Subcommand[]): Candidate[] =>
-  verbs.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map(({ name, summary }) => [name, summary]);
+const completeCommand = ({ commands }: Command, typed: string): Completions =>
+  filterByPrefix(
+    typed,
+    commands
+      .map((one): Candidate => [one.name(), one.summary()])
+      .sort(([a], [b]) => (a < b ? -1 : 1)),
+  );
 
-/** Returns the flags as they are spelled in the help. */
-const flagCandidates = (table: readonly Flag[]): Candidate[] =>
-  table.flatMap((flag) => shownSpellings(flag).map((word): Candidate => [word, flag.description]));
+const toOptionCandidates = ({ description, hidden, long, short }: Option): Candidate[] =>
+  [short, long].flatMap((word) => (word === undefined || hidden ? [] : [[word, description]]));

@@ -96,3 +96,4 @@ complete -c doozerd -f -a '(__doozer_candidates)'
 `;
 
 export const scripts: Readonly<Record<string, string>> = { bash, zsh, fish };
+export const shellNames = Object.keys(scripts);

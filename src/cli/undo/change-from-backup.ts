@@ -6,9 +6,9 @@ import { throttleProgress } from '../backup/restore-point.ts';
 import { withProgress } from '../output/progress.ts';
 import { readHistory } from '../retained-history.ts';
 import { FileCollector } from './collector.ts';
-import type { UndoContext } from './flags.ts';
 import { collectChanges } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
+import type { UndoContext } from './options.ts';
 import type { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 

@@ -1,7 +1,7 @@
 // The commands that an undo prints: to reverse it, to finish it, and to restore what it has skipped.
 import { formatChangeReference } from '../../base/index.ts';
 import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
-import type { UndoContext } from './flags.ts';
+import { listBackupWords, type UndoContext } from './options.ts';
 import type { UndoRequest } from './request.ts';
 import type { Selection } from './selection.ts';
 
@@ -19,9 +19,9 @@ export class UndoCommands {
       ...(change === null
         ? ['--to', `doozer:${revision}`]
         : ['--change', formatChangeReference(change)]),
-      ...(context.flags.deleted ? ['--deleted'] : []),
+      ...(context.options.deleted ? ['--deleted'] : []),
     ];
-    this.#needsForce = change !== null || context.flags.deleted;
+    this.#needsForce = change !== null || context.options.deleted === true;
   }
 
   formatRepeated(): string {
@@ -54,9 +54,6 @@ export class UndoCommands {
   }
 
   #format(...words: readonly string[]): string {
-    const backupWords = this.#context.flags.given.flatMap(([name, value]) =>
-      name.startsWith('backup') ? [`--${name}`, value] : [],
-    );
-    return formatDoozerCommand(this.#context, 'undo', ...words, ...backupWords);
+    return formatDoozerCommand(this.#context, 'undo', ...words, ...listBackupWords(this.#context));
   }
 }

@@ -8,7 +8,7 @@ import type { PastPoint } from '../backup/restore-point.ts';
 import { walkResuming } from '../files/listing.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { UndoContext } from './flags.ts';
+import type { UndoContext } from './options.ts';
 import type { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 

@@ -9,9 +9,9 @@ import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
 import { describeMissingWrite } from './busy-files.ts';
 import { describeChange, formatChangeTable } from './change-table.ts';
-import type { UndoContext } from './flags.ts';
 import { withLongestHistory } from './members.ts';
 import { listNamedChanges, type NamedChange } from './named-changes.ts';
+import type { UndoContext } from './options.ts';
 import { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 import { fillPlan } from './sources.ts';
@@ -29,7 +29,7 @@ const shownCandidatesMax = 10;
  * that may not be the last.
  */
 export async function findLastCommand(context: UndoContext, selection: Selection): Promise<string> {
-  const { flags, printNotice } = context;
+  const { options, printNotice } = context;
   const formatUndo = (...words: string[]): string =>
     formatDoozerCommand(context, 'undo', ...selection.words, ...words);
   const query = { glob: '/**', unit: 'revision', includesBodies: false } as const;
@@ -84,7 +84,7 @@ export async function findLastCommand(context: UndoContext, selection: Selection
     missing === undefined
       ? describeDoubt(later, reader, isOwn)
       : `your later change ${missing.changeId} cannot be undone from the history: ${describeMissingWrite(missing)}`;
-  if (doubt !== null && flags.yes && !flags['dry-run'])
+  if (doubt !== null && options.yes && !options.dryRun)
     throw new CliError(
       `Error: ${doubt}; nothing was changed; omit --yes to see the plan first, or run: ${formatUndo('--change', last.id)}`,
     );

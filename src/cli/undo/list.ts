@@ -20,8 +20,8 @@ import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { describeBusyGaps } from './busy-files.ts';
 import { formatChangeTable, formatPlace, toDirectory } from './change-table.ts';
-import type { UndoContext } from './flags.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
+import type { UndoContext } from './options.ts';
 import type { Selection } from './selection.ts';
 import { adviseOnEtcdKeys } from './unmatched-arguments.ts';
 
@@ -34,7 +34,7 @@ export async function listChanges(
   source: Client,
   selection: Selection,
 ): Promise<void> {
-  const { flags, isJson, printNotice, terminal } = context;
+  const { options, isJson, printNotice, terminal } = context;
   const { after, busyGaps, changes, getCompleteAfter, missingWrites } = await readHistory(
     source,
     selection.enclosingGlob,
@@ -82,7 +82,7 @@ export async function listChanges(
       `doozer: the history starts after revision ${after}; --to can read earlier states from the backup`,
     );
 
-  const namespaces = flags['kubernetes-namespace'];
+  const namespaces = options.kubernetesNamespace;
   for (const name of namespaces) await adviseOnNamespace(context, source, name);
   if (all.length === 0 || namespaces.length > 0) return;
   const formatUndo = (...words: string[]): string =>

@@ -8,7 +8,7 @@ import { getRevisionBefore } from '../../core/undo/index.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { UndoContext } from './flags.ts';
+import type { UndoContext } from './options.ts';
 import { isEtcdSelector, type Selection } from './selection.ts';
 
 export type UndoRequest = {
@@ -26,16 +26,16 @@ export async function parseUndoRequest(
   selection: Selection,
   findLastId: () => Promise<string>,
 ): Promise<UndoRequest | null> {
-  const { flags } = context;
-  const [to, named, isLast] = [flags.to, parseChange(context), flags.last];
-  if (to !== null && named !== null)
+  const { options } = context;
+  const [to, named, isLast] = [options.to, parseChange(context), options.last];
+  if (to !== undefined && named !== null)
     throw new CliError('doozer: give either --to or --change', status.usage);
   if (isLast && (to ?? named) !== null)
     throw new CliError(
-      `doozer: give either --last or --${to === null ? 'change' : 'to'}`,
+      `doozer: give either --last or --${to === undefined ? 'change' : 'to'}`,
       status.usage,
     );
-  const modifier = (['deleted', 'force'] as const).find((name) => flags[name]);
+  const modifier = (['deleted', 'force'] as const).find((name) => options[name]);
   // After a partial undo, the user would mean that command, but --last has moved on to the one before.
   if (isLast && modifier !== undefined)
     throw new CliError(
@@ -45,16 +45,16 @@ export async function parseUndoRequest(
   const change: ChangeReference | null = isLast ? { kind: 'id', id: await findLastId() } : named;
   const [shortened] = selection.pathsWithEmptyName;
   // Without --yes, the user sees the plan first.
-  if (to !== null && flags.yes && shortened !== undefined)
+  if (to !== undefined && options.yes && shortened !== undefined)
     throw new CliError(
       `Error: "${shortened}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, omit the slash`,
     );
-  if (to !== null) return parseToRequest(context, selection, to);
+  if (to !== undefined) return parseToRequest(context, selection, to);
   if (change !== null) {
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
     return { selection, target, change, bareRevision: null };
   }
-  const unused = (['yes', 'deleted', 'force'] as const).find((name) => flags[name]);
+  const unused = (['yes', 'deleted', 'force'] as const).find((name) => options[name]);
   if (unused === undefined) return null;
   throw new CliError(
     `doozer: --${unused} needs --to or --change, as in --to 1h${unused === 'yes' ? ', or --last' : ''}; omit it to list the recent changes`,
@@ -107,9 +107,9 @@ function parseTarget(
 }
 
 /** Returns the change that --change names, or `null` if it is not given. */
-export function parseChange({ flags }: UndoContext): ChangeReference | null {
-  const text = flags.change;
-  if (text === null) return null;
+export function parseChange({ options }: UndoContext): ChangeReference | null {
+  const text = options.change;
+  if (text === undefined) return null;
   const change = parseChangeReference(text);
   if (change !== null) return change;
   throw new CliError(

@@ -14,12 +14,12 @@ import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
 import { checkPlan } from './checks.ts';
 import { UndoCommands } from './commands.ts';
-import type { UndoContext } from './flags.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
 import { verifyKubernetesObjects } from './kubernetes/verify.ts';
 import { findLastCommand } from './last-command.ts';
 import { listChanges } from './list.ts';
 import { withLongestHistory } from './members.ts';
+import type { UndoContext } from './options.ts';
 import { CommandPlan } from './plan.ts';
 import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
 import { checkEmptyPlan, checkNoneBlockedByLease, reportOutcome } from './remainder.ts';
@@ -29,7 +29,7 @@ import { fillPlan, type PlanOrigin } from './sources.ts';
 import { checkArguments } from './unmatched-arguments.ts';
 
 export async function runUndo(context: UndoContext, paths: readonly string[]): Promise<number> {
-  const { flags, printNotice, terminal } = context;
+  const { options, printNotice, terminal } = context;
   for (const path of paths) rejectChangeId(path);
   const selection = parseSelection(context, needsNoPath(context, paths) ? ['/'] : paths);
   const request = await parseUndoRequest(context, selection, () =>
@@ -43,13 +43,13 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
   }
   const plan = new CommandPlan(await BodyStore.open(terminal), selection, {
     isOneChange: request.change !== null,
-    isOnlyDeleted: flags.deleted,
+    isOnlyDeleted: options.deleted === true,
     isForced: context.isForced,
   });
   try {
     const { revision, source } = await fillPlan(context, request, plan);
     await checkArguments(context, request, plan);
-    await printPlan(context, plan, flags['dry-run']);
+    await printPlan(context, plan, options.dryRun === true);
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
     if (plan.gapsEndRevision > 0)
       printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
@@ -62,7 +62,7 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
       { checksOthers: true },
     );
     await checkKubernetesPlan(context, plan, revision);
-    if (flags['dry-run']) {
+    if (options.dryRun) {
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
     }
@@ -95,9 +95,9 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
 /** An id and --last select their files by themselves. */
 const needsNoPath = (context: UndoContext, paths: readonly string[]): boolean =>
   paths.length === 0 &&
-  context.flags['etcd-prefix'].length === 0 &&
-  context.flags['kubernetes-namespace'].length === 0 &&
-  (context.flags.last || parseChange(context)?.kind === 'id');
+  context.options.etcdPrefix.length === 0 &&
+  context.options.kubernetesNamespace.length === 0 &&
+  (context.options.last || parseChange(context)?.kind === 'id');
 
 /** --to does not restore a file that was created after the target, which the user may not expect. */
 function adviseOnLaterFiles(
@@ -115,14 +115,17 @@ function adviseOnLaterFiles(
     context.printNotice(
       `doozer: warning: this does not restore ${formatFileCount(count)} that did not exist yet; give a later state, or choose the deletion from: ${list}`,
     );
-  else if (source === 'backup' && context.flags.deleted)
+  else if (source === 'backup' && context.options.deleted)
     context.printNotice(
       'doozer: warning: this does not restore files that were created after that state; for those, give a later one',
     );
 }
 
-async function confirm({ flags, terminal }: UndoContext, { changes }: CommandPlan): Promise<void> {
-  if (flags.yes) return;
+async function confirm(
+  { options, terminal }: UndoContext,
+  { changes }: CommandPlan,
+): Promise<void> {
+  if (options.yes) return;
   if (terminal.prompt === undefined)
     throw new CliError(
       'Error: there is no terminal to confirm the undo; nothing was changed; add --yes',
@@ -133,17 +136,17 @@ async function confirm({ flags, terminal }: UndoContext, { changes }: CommandPla
 
 /** These writes change no value, so a script without --yes succeeds without them. */
 async function confirmRewrites(
-  { flags, terminal }: UndoContext,
+  { options, terminal }: UndoContext,
   { rewrites }: CommandPlan,
 ): Promise<boolean> {
   if (rewrites.length === 0) return false;
   const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone?`;
-  return flags.yes || (await askYesOrNo(terminal.prompt, question));
+  return options.yes || (await askYesOrNo(terminal.prompt, question));
 }
 
 /** @param revision  the state that the plan returns to. */
 export async function beginUndo(
-  { connect, flags, purpose }: UndoContext,
+  { connect, options, purpose }: UndoContext,
   { change }: UndoRequest,
   revision: number,
   { forcedCount, undoneSenders }: CommandPlan,
@@ -151,7 +154,7 @@ export async function beginUndo(
   const client = await connect();
   const [sender, other] = undoneSenders;
   const only = other === undefined ? sender : undefined;
-  const action = flags.last ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
+  const action = options.last ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
   const undoes =
     only !== undefined && isChangeId(only)
       ? only

@@ -14,8 +14,8 @@ import { isSupervisorRecord } from '../../core/undo/index.ts';
 import { checkPathArgument, parsePathArgument } from '../arguments/path-argument.ts';
 import { directoryPrefix, isClusterPath, rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { UndoContext } from './flags.ts';
 import { isClusterScopedCustomResource, listNamespaceGlobs } from './kubernetes/namespaces.ts';
+import type { UndoContext } from './options.ts';
 
 export type Selector = { readonly glob: Glob; readonly matches: (path: string) => boolean };
 
@@ -46,19 +46,19 @@ export type Selection = {
   readonly words: readonly string[];
 };
 
-export function parseSelection({ flags }: UndoContext, paths: readonly string[]): Selection {
+export function parseSelection({ options }: UndoContext, paths: readonly string[]): Selection {
   const given: SelectedArgument[] = [
     ...paths.map((path) => ({
       words: [path],
       selectors: listPathGlobs(path).map((text) => createSelector(text, isClusterPath)),
       etcdTwins: listEtcdTwins(path),
     })),
-    ...flags['etcd-prefix'].map((prefix) => ({
+    ...options.etcdPrefix.map((prefix) => ({
       words: ['--etcd-prefix', prefix],
       selectors: [selectEtcdPrefix(prefix)],
       etcdTwins: [],
     })),
-    ...flags['kubernetes-namespace'].map((name) => ({
+    ...options.kubernetesNamespace.map((name) => ({
       words: ['--kubernetes-namespace', name],
       selectors: listNamespaceGlobs(name).map((text) =>
         createSelector(text, isClusterScopedCustomResource),

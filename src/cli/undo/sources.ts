@@ -8,10 +8,10 @@ import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { describeMissingWrite, findMissingWrite } from './busy-files.ts';
 import { planChangeFromBackup } from './change-from-backup.ts';
-import type { UndoContext } from './flags.ts';
 import { planFromBackup, readTargetState } from './from-backup.ts';
 import { planFromHistory } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
+import type { UndoContext } from './options.ts';
 import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
@@ -91,7 +91,7 @@ async function fillFromBackup(
   if (alarms.some(({ name }) => name === 'backup-conflict'))
     fail("it may have another cluster's history; follow the advice of `doozer status` first");
   const url =
-    context.flags.backup ??
+    context.options.backup ??
     backup?.store ??
     fail('the node runs without one; if there is one, name it with --backup');
   if (change?.kind === 'range')

@@ -8,9 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ProgramHealth } from '../../../src/agent/supervisor/health.ts';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
 import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
-import { readFlags } from '../../../src/cli/arguments/flags.ts';
 import { createChecks } from '../../../src/cli/run/checks.ts';
-import { runFlags } from '../../../src/cli/run/flags.ts';
 import { findFreePort } from '../../support/free-addresses.ts';
 import { hasPrograms } from '../../support/programs.ts';
 import { pickColumns } from '../../support/scale.ts';
@@ -78,8 +76,8 @@ describe('a port that another process holds', () => {
 
   it('is detected before a start with --check none', async () => {
     const { port } = await listen();
-    const given = Object.entries({ port: String(port), check: 'none' });
-    const health = new ProgramHealth(await createChecks(readFlags(runFlags, { given }), null, '.'));
+    const options = { port: [String(port)], check: 'none', checkHeader: [] };
+    const health = new ProgramHealth(await createChecks(options, null, '.'));
     await health.probePortBeforeStart();
     expect(health.isPortTaken).toBe(true);
     const results = [];

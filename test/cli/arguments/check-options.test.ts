@@ -11,6 +11,7 @@ import { parseChecks } from '../../../src/cli/arguments/check-options.ts';
 import { maskArguments } from '../../../src/cli/process/process-name.ts';
 import { silentPort } from '../../client/fake-server.ts';
 import { until } from '../../support/until.ts';
+import { parseDoozer } from '../parse.ts';
 import { startProgram } from '../program.ts';
 
 let directory: string;
@@ -22,11 +23,12 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const parse = (options: Record<string, string | string[]>) => {
-  const given = Object.entries(options).flatMap(([name, values]) =>
-    [values].flat().map((value) => [name, value] as const),
+const parse = async (options: Record<string, string | string[]>) => {
+  const words = Object.entries(options).flatMap(([name, values]) =>
+    [values].flat().map((value) => `--${name}=${value}`),
   );
-  return parseChecks({ given }, 'tcp', directory);
+  const command = await parseDoozer(['run', ...words]);
+  return parseChecks(command.opts(), 'tcp', directory);
 };
 
 async function probe(

@@ -1,100 +1,99 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
 import { getUri, withAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
-import { parseCommandLine } from '../../../src/cli/arguments/command-line.ts';
-import { readCommandLine } from '../../../src/cli/doozer.ts';
-import { subcommandHelp } from '../../../src/cli/doozer-help.ts';
 import {
-  loadAllSubcommands,
-  loadCommandGroups,
-  subcommandLoaders,
-} from '../../../src/cli/subcommands.ts';
+  listCommandPath,
+  listCommands,
+  parseGoBoolean,
+} from '../../../src/cli/arguments/command-line.ts';
+import { formatHelp } from '../../../src/cli/arguments/help.ts';
+import { createProgram } from '../../../src/cli/program/doozer.ts';
+import { parseDoozer } from '../parse.ts';
 
-const allSubcommands = await loadAllSubcommands();
-const commandGroups = await loadCommandGroups();
-
-function parse(line: string): string {
-  const { flags, name } = parseCommandLine(line.split(' '), allSubcommands);
-  if (flags.kind === 'bad') return flags.reason;
-  return `${name} {${flags.given.map((pair) => pair.join('=')).join(' ')}} ${flags.positionals.join(' ')}`;
+async function parse(line: string): Promise<string> {
+  try {
+    const command = await parseDoozer(line.split(' '));
+    const given = Object.entries(command.optsWithGlobals())
+      .filter(([key]) => command.getOptionValueSourceWithGlobals(key) === 'cli')
+      .map((pair) => pair.join('='));
+    return `${listCommandPath(command).slice(1).join(' ')} {${given.join(' ')}} ${command.args.join(' ')}`;
+  } catch (error) {
+    return error.message.replace(/^doozer: | \(see .*/g, '');
+  }
 }
 
 describe('parsing a command line', () => {
   it.each([
     ['set /a -1', 'set {} /a -1'],
     ['set -- /a -1', 'set {} /a -1'],
-    ['-lease 5 set -json=false /a -1', 'set {lease=5 json=false} /a -1'],
-    ['-r -1 stat -t 3s /a', 'stat {r=-1 t=3s} /a'],
-    ['-l h:1 gateway', 'gateway {l=h:1} '],
-    ['lock -t 1s a -- ls -a --json -- x', 'lock {t=1s} a -- ls -a --json -- x'],
+    ['-lease 5 set -json=false /a -1', 'set {lease=5} /a -1'],
+    ['-r -1 wait -t 3s /a', 'wait {revision=-1 timeout=3000} /a'],
+    ['-l h:1 gateway', 'gateway {listen=h:1} '],
+    ['lock -t 1s a -- ls -a --json -- x', 'lock {timeout=1000} a -- ls -a --json -- x'],
     ['lock -- -a -- ls', 'lock {} -a -- ls'],
     ['elect -value -- web -- ls', 'elect {value=--} web -- ls'],
     ['run web -local -- node -v', 'run {local=true} web -- node -v'],
-    ['access add -- web -read /a', 'access {read=/a} add web'],
-    ['completion candidates doozer -a x -', 'completion {} candidates doozer -a x -'],
-  ])('reads options in the style of Go in %s', (line, expected) => {
-    expect(parse(line)).toBe(expected);
+    ['access -read /a add web', 'access add {read=/a} web'],
+    ['gateway -l=h:1 -l h:2', 'gateway {listen=h:1,h:2} '],
+    ['rm -y /a -yes=false -fR', 'rm {force=true recursive=true} /a'],
+    ['completion candidates doozer -a x -', 'completion candidates {} doozer -a x -'],
+  ])('reads options in the style of Go in %s', async (line, expected) => {
+    expect(await parse(line)).toEqual(expected);
   });
 
   it.each([
     ['set /a -1 --lease 5', 'set {lease=5} /a -1'],
-    ['wait /a --timeout=1s --revision -1 --address h', 'wait {t=1s r=-1 a=h} /a'],
-    ['lock a --timeout 1s -- ls -a', 'lock {t=1s} a -- ls -a'],
-    ['--endpoints=h get /a -- --json', 'get {a=h} /a --json'],
+    [
+      'wait /a --timeout=1s --revision -1 --address h',
+      'wait {timeout=1000 revision=-1 address=h} /a',
+    ],
+    ['lock a --timeout 1s -- ls -a', 'lock {timeout=1000} a -- ls -a'],
+    ['--endpoints=h get /a -- --json', 'get {address=h} /a --json'],
     ['--implicit all get /a', 'unknown option --implicit'],
     ['get /a --json=maybe', 'invalid value "maybe" for --json: expected true or false'],
+    ['put /a 1 -mesage x', 'unknown option -mesage; did you mean --message?'],
+    ['put /a -5s -m ---json', 'put {message=---json} /a -5s'],
+    ['elect --value -a web', 'elect {value=-a} web'],
+    ['lease timetolive 5', 'lease show {} 5'],
+    ['backup init --at nonsense dir', 'unknown option --at; it is an option of "backup get"'],
+    ['--user root:pw get /a', expect.not.stringContaining('root:pw')],
     ['get ---json /a', 'invalid option "---json"'],
-  ])('reads %s', (line, expected) => {
-    expect(parse(line)).toBe(expected);
+  ])('reads %s', async (line, expected) => {
+    expect(await parse(line)).toEqual(expected);
   });
 });
 
-describe('loading commands on demand', () => {
-  it('finds each command under its own name', () => {
-    expect([...subcommandLoaders.keys()]).toEqual(allSubcommands.map(({ name }) => name));
-  });
-
-  it.each(['-r 5 get /a', '--ttl get put /a', '-y rm /a', '-hv', 'gett --ttl --json', '--x get'])(
-    'reads %s as it does with all commands',
-    async (line) => {
-      const words = line.split(' ');
-      expect(await readCommandLine(words)).toEqual(parseCommandLine(words, allSubcommands));
-    },
+it('accepts the same booleans as Go', () => {
+  expect(['1', 't', 'T', 'TRUE', 'true', 'True'].map(parseGoBoolean)).toEqual(Array(6).fill(true));
+  expect(['0', 'f', 'F', 'FALSE', 'false', 'False'].map(parseGoBoolean)).toEqual(
+    Array(6).fill(false),
   );
+  expect(['', 'yes', 'tRUE', '2'].map(parseGoBoolean)).toEqual(Array(4).fill(null));
 });
 
-it.each(allSubcommands)(
-  'spells long options with two dashes in the help of $name',
-  ({ flags = [], name }) => {
-    const help = subcommandHelp(commandGroups, name);
-    for (const flag of [
-      'json',
-      ...flags.map((one) => one.name).filter(({ length }) => length > 1),
-    ]) {
-      expect(help).not.toMatch(new RegExp(`[ "(]-${flag}\\b`));
-    }
-  },
-);
+it('spells long options with two dashes in the help', () => {
+  for (const command of listCommands(createProgram())) {
+    for (const long of ['--json', ...command.options.flatMap((option) => option.long ?? [])])
+      expect(formatHelp(command)).not.toMatch(new RegExp(`[ "(]${long.slice(1)}\\b`));
+  }
+});
 
 describe('the address of the cluster', () => {
-  const flags = (...given: [string, string][]) =>
-    ({ kind: 'parsed', given, positionals: [] }) as const;
-
   it.each([
     ['http://a:1', 'doozer:?ca=a:1'],
     ['HTTP://a:1/, http://[::1]:2,b', 'doozer:?ca=a:1&ca=[::1]:2&ca=b'],
     ['https://a:1\r\n', 'doozers:?ca=a:1'],
   ])('may be the URL %j', (text, uri) => {
-    expect(getUri(flags(['a', text]), { env: {} })).toBe(uri);
+    expect(getUri({ address: text }, { env: {} })).toBe(uri);
   });
 
   it('is called the default in a connection error only if none was given', () => {
     const error = new ClusterError('ERR_UNREACHABLE', 'Cannot reach it');
-    expect(withAddressHint(error, flags(), { env: {} })).toMatchObject({
+    expect(withAddressHint(error, {}, { env: {} })).toMatchObject({
       code: 'ERR_UNREACHABLE',
       message: expect.stringContaining('this is the default address'),
     });
-    expect(withAddressHint(error, flags(['a', 'h']), { env: {} })).toBe(error);
-    expect(withAddressHint(error, flags(), { env: { DOOZER_URI: 'h' } })).toBe(error);
+    expect(withAddressHint(error, { address: 'h' }, { env: {} })).toBe(error);
+    expect(withAddressHint(error, {}, { env: { DOOZER_URI: 'h' } })).toBe(error);
   });
 });

@@ -80,7 +80,7 @@ describe('apply', () => {
     ['/no', 'a: 1', 'ends in .json, .jsonc, .yaml, .yml or .toml'],
     ['shop.yaml /no.yaml', '', 'use: doozer config apply /no.yaml shop.yaml'],
     ['/no.yaml shop.toml', '', 'shop.toml is TOML, but programs would read /no.yaml as YAML'],
-    ['/no.yaml --remove', 'a: 1', 'does not take --remove'],
+    ['/no.yaml --remove', 'a: 1', 'it is an option of "config set"'],
     ['/ctl/no.yaml', 'a: 1', 'managed by the cluster'],
   ])('rejects %s with %j', async (words, input, message) => {
     const { errors, status } = await run(`config apply ${words}`, input);

@@ -322,7 +322,7 @@ test.each([
   const [connect, notices] = [async () => client, []];
   const printNotice = (line) => notices.push(line);
   const context = { uri: 'doozer:?ca=n0:1', connect, connectTo: connect, print() {}, printNotice };
-  await membersCommand.run(context, []);
+  await membersCommand(context, []);
   expect(notices).toEqual(expected);
 });
 

@@ -395,7 +395,7 @@ describe('doozer lease', () => {
     [
       ['lease', 'extend', '1'],
       127,
-      'unknown lease action "extend"; use grant, keep, list, revoke or show',
+      'unknown command "extend"; use grant, keep, list, revoke, show',
     ],
     [['add', '-lease', 'x', '/a'], 2, 'invalid value "x" for --lease'],
   ])('rejects %j', async (words, status, errors) => {

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { parseGnuFlags } from '../../../src/cli/arguments/parse.ts';
+import { readOptions } from '../../../src/cli/arguments/command-line.ts';
 import { loadSettings } from '../../../src/cli/doozerd/load-settings.ts';
-import { doozerdFlagTable } from '../../../src/cli/doozerd/names.ts';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
+import { createDoozerdProgram, doozerdDialect } from '../../../src/cli/doozerd/program.ts';
 import { createAuthority } from '../../../src/io/x509/index.ts';
 import {
   nodeOptions,
@@ -30,10 +30,13 @@ async function fromCommandLine(line: string) {
   const words = pairs
     .filter(([name]) => !name.startsWith('DOOZER'))
     .map((pair) => `-${pair.join('=')}`);
-  const settings = await loadSettings(parseGnuFlags(words, doozerdFlagTable, 'leading'), {
-    env,
-    printError: () => {},
-  });
+  const settings = await loadSettings(
+    readOptions(createDoozerdProgram(), words, doozerdDialect).given,
+    {
+      env,
+      printError: () => {},
+    },
+  );
   const { version: _version, ...config } = daemonOptions(settings, '1');
   return withoutProgram(config);
 }
@@ -161,7 +164,7 @@ test('the option table refers only to existing options, and has the same flags a
       expect(Object.keys(nodeOptions)).toContain(name);
     }
   }
-  const documented = doozerdFlagTable.map(({ name }) => name);
+  const documented = createDoozerdProgram().options.map((option) => option.name());
   for (const [, { flag, secret }] of optionEntries)
     expect(documented).toContain(secret === 'whole' ? `${flag}-file` : flag);
 });

@@ -14,64 +14,30 @@ import {
 } from '../../operators/connections.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import { type CommandContext, defineCommand } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
 /** Selects all connections from an address or, with a port, a single one. */
 type ClientSelector = { readonly address: string; readonly port: number | null };
 
-export const clients = defineCommand({
-  name: 'clients',
-  isForOperators: true,
-  argumentNames: ['[address]'],
-  flags: [
-    {
-      name: 'close',
-      valuePlaceholder: null,
-      description: 'close the connections instead of listing them',
-    },
-  ],
-  summary: 'list or close client connections',
-  help: `Lists the clients of all members and replicas, one line per address and program, starting with the address that has the
-most connections. With <address>, lists each connection from that address, busiest first. Requests are counted for one
-second.
+type ClientsOptions = { readonly close?: boolean };
 
-  doozer clients                          lists all clients
-  doozer clients 10.0.0.7                 lists each connection from that address
-  doozer clients --close 10.0.0.7:41234    closes one connection
-  doozer clients --close 10.0.0.7          closes all connections from that address, except this command's
-
-A running program may reconnect; "doozerd --clients-per-ip" limits its connections. Needs the read-write secret.
-
-  WAITS     pending waits and watches
-  UNSENT    bytes queued for the client to read
-  SECRET    the secret that it used: operator, or a name from "doozer access"
-  PROTOCOL  native, doozer (the legacy protocol), http, web (the web view), etcd (gRPC), etcd-json,
-            or - if it has sent nothing yet
-  PROGRAM   the name that the client reports, set by the "client" option of connect()
-
-Exit status 1 if there is no connection from <address>, 2 if a node did not respond.
-
-With --json, each line is {"address", "port", "node", "protocol", "program", "name", "openMs", "requests",
-"requestsPerSecond", "waits", "unsentBytes"}. Without <address>, "connections" and "nodes" replace "port", "node" and
-"requests".`,
-  run: async (context, [text = null]) => {
-    const from = text === null ? null : parseSelector(text);
-    if (context.flags.close) return close(context, from);
-    const { results, isComplete } = await runOnAllNodes(context, sampleConnections);
-    const exitStatus = isComplete ? status.done : status.failed;
-    if (from === null) {
-      const groups = groupConnections(results);
-      await printAll(context, groups, groupTitles, groupRow);
-      return exitStatus;
-    }
-    const chosen = results
-      .filter(({ address, port }) => address === from.address && (from.port ?? port) === port)
-      .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.openMs - a.openMs);
-    if (chosen.length === 0) return reportNoConnections(context, from, exitStatus);
-    await printAll(context, chosen, connectionTitles, connectionRow);
+export const clients: Action<ClientsOptions> = async (context, [text = null]) => {
+  const from = text === null ? null : parseSelector(text);
+  if (context.options.close) return close(context, from);
+  const { results, isComplete } = await runOnAllNodes(context, sampleConnections);
+  const exitStatus = isComplete ? status.done : status.failed;
+  if (from === null) {
+    const groups = groupConnections(results);
+    await printAll(context, groups, groupTitles, groupRow);
     return exitStatus;
-  },
-});
+  }
+  const chosen = results
+    .filter(({ address, port }) => address === from.address && (from.port ?? port) === port)
+    .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond || b.openMs - a.openMs);
+  if (chosen.length === 0) return reportNoConnections(context, from, exitStatus);
+  await printAll(context, chosen, connectionTitles, connectionRow);
+  return exitStatus;
+};
 
 async function close(context: CommandContext, from: ClientSelector | null): Promise<number> {
   if (from === null) {

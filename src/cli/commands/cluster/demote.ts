@@ -1,4 +1,3 @@
-import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
@@ -7,51 +6,33 @@ import {
   isVoterIn,
   printChange,
   slotsDirectory,
-  targetHelp,
   waitUntil,
 } from '../../operators/members.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import { defineCommand } from '../../subcommand.ts';
+import type { Action } from '../../subcommand.ts';
 
-export const demote = defineCommand({
-  name: 'demote',
-  isForOperators: true,
-  argumentNames: ['node'],
-  flags: [memberTimeoutFlag, forceFlag],
-  summary: 'turn a voter into a spare',
-  examples: ['doozer demote 10.0.0.3:8046'],
-  help: `Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a spare. It remains a
-member but is "parked": it votes again only if you promote it. To replace it with another node, use
-"doozer promote OTHER SLOT" instead. A leader transfers its leadership first.
-
-The command is rejected if too few of the remaining voters respond. --force skips this check, but the cluster may still
-reject the change.
-
-${targetHelp}
-With --json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`,
-  run: async (context, [text = '']) => {
-    const before = await getLeaderView(context);
-    const target = findMember(text, before, ({ part }) => part === 'voter');
-    const { address, id, slot } = target;
-    if (target.part !== 'voter') throw new CliError(`Error: ${id} is not a voter`, status.not);
-    if (slot === null) {
-      throw new CliError(`Error: ${id} has no slot, so it is already being demoted`);
-    }
-    const remaining = getVoters(before).filter((voter) => voter.id !== id);
-    checkQuorum(`demote ${id}`, remaining, before, context.isForced);
-    const client = await context.connect();
-    const path = `${slotsDirectory}/${slot}`;
-    const held = await client.get(path);
-    if (held === null || Buffer.from(held.body).toString() !== id) {
-      throw new CliError(`Error: slot ${slot} is no longer held by ${id}; try again`);
-    }
-    await client.delete(path, held.revision);
-    const after = await waitUntil(
-      context,
-      `the demotion of ${id}`,
-      (health) => !health.changePending && !isVoterIn(health, id),
-    );
-    const line = `${id} at ${address} is now a spare; slot ${slot} was deleted`;
-    await printChange(context, after, line, { demoted: id, address, slot });
-  },
-});
+export const demote: Action = async (context, [text = '']) => {
+  const before = await getLeaderView(context);
+  const target = findMember(text, before, ({ part }) => part === 'voter');
+  const { address, id, slot } = target;
+  if (target.part !== 'voter') throw new CliError(`Error: ${id} is not a voter`, status.not);
+  if (slot === null) {
+    throw new CliError(`Error: ${id} has no slot, so it is already being demoted`);
+  }
+  const remaining = getVoters(before).filter((voter) => voter.id !== id);
+  checkQuorum(`demote ${id}`, remaining, before, context.isForced);
+  const client = await context.connect();
+  const path = `${slotsDirectory}/${slot}`;
+  const held = await client.get(path);
+  if (held === null || Buffer.from(held.body).toString() !== id) {
+    throw new CliError(`Error: slot ${slot} is no longer held by ${id}; try again`);
+  }
+  await client.delete(path, held.revision);
+  const after = await waitUntil(
+    context,
+    `the demotion of ${id}`,
+    (health) => !health.changePending && !isVoterIn(health, id),
+  );
+  const line = `${id} at ${address} is now a spare; slot ${slot} was deleted`;
+  await printChange(context, after, line, { demoted: id, address, slot });
+};

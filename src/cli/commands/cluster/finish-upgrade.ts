@@ -1,11 +1,10 @@
 import { ClusterError, decodeUtf8 } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
-import { forceFlag } from '../../arguments/shared-flags.ts';
 import { getLeaderView } from '../../operators/members.ts';
 import { type ClusterSurvey, surveyCluster } from '../../operators/survey.ts';
 import { listBlockingReplicas, listOlderMembers } from '../../operators/upgrade-blockers.ts';
-import { type CommandContext, defineCommand } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
 /** Orders releases by their major and minor version. It is NaN for any other text. */
 function toReleaseNumber(version: string): number {
@@ -62,33 +61,20 @@ async function wouldTakeEffect(context: CommandContext, client: Client): Promise
 const replicaAdvice =
   'upgrade or stop these nodes, or use --force to let the replicas stop serving';
 
-export const finishUpgrade = defineCommand({
-  name: 'finish-upgrade',
-  argumentNames: [],
-  flags: [{ ...forceFlag, description: 'proceed even if replicas may stop serving' }],
-  summary: "enable a new release's behaviour once all nodes run it",
-  help: `After an upgrade, the cluster keeps the previous release's behaviour until you run this command, so that nodes can be
-downgraded. Afterwards they cannot, and nodes of the previous release are rejected. A new cluster does not need this
-command. "doozer status" shows when to run it, and it is safe to repeat.
-
-If members or connected replicas run an older release or are unreachable, the command names them and exits with status 2.
---force skips the check of the replicas; an older one then stops serving until it is upgraded.
-With --json: {"finished": true}.`,
-  run: async (context) => {
-    const client = await context.connect();
-    const found = context.isForced ? null : await surveyNodes(context);
-    const replicas = found === null ? [] : listBlockingReplicas(found);
-    if (found !== null && replicas.length > 0 && (await wouldTakeEffect(context, client))) {
-      throw refusal([...listOlderMembers(found), ...replicas], replicaAdvice);
-    }
-    try {
-      await checkRelease(client);
-      await client.admin.finishUpgrade();
-    } catch (error) {
-      const isRefusal = error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED';
-      if (!isRefusal || replicas.length === 0) throw error;
-      throw new ClusterError(error.code, `${error.message}. Also, ${replicas.join(', ')}`);
-    }
-    await context.print('the upgrade is finished\n', { finished: true });
-  },
-});
+export const finishUpgrade: Action = async (context) => {
+  const client = await context.connect();
+  const found = context.isForced ? null : await surveyNodes(context);
+  const replicas = found === null ? [] : listBlockingReplicas(found);
+  if (found !== null && replicas.length > 0 && (await wouldTakeEffect(context, client))) {
+    throw refusal([...listOlderMembers(found), ...replicas], replicaAdvice);
+  }
+  try {
+    await checkRelease(client);
+    await client.admin.finishUpgrade();
+  } catch (error) {
+    const isRefusal = error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED';
+    if (!isRefusal || replicas.length === 0) throw error;
+    throw new ClusterError(error.code, `${error.message}. Also, ${replicas.join(', ')}`);
+  }
+  await context.print('the upgrade is finished\n', { finished: true });
+};

@@ -4,36 +4,23 @@ import { findMember, type Member } from '../../operators/members.ts';
 import { surveyMembers, withNodeClient } from '../../operators/survey.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { errorText } from '../../output/errors.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
-export const logLevel: Subcommand = {
-  name: 'log-level',
-  isForOperators: true,
-  argumentNames: ['[level]', '[node]'],
-  choicesByArgument: { level: logLevels },
-  summary: "print or change a node's log level",
-  examples: ['doozer log-level debug'],
-  help: `Sets a node's log level to error, info (the default) or debug, until it is changed again or the node restarts. Without
-<level>, prints the current level. <node> is an id, an id prefix, an address, or "all"; the default is the connected node.
-On the node's machine, SIGUSR2 toggles debug logging. Exit status 2 if a node did not respond.
-
-Prints the id, address and level of each node. With --json: {"node": ID, "address": ADDRESS, "level": LEVEL}.`,
-  run: async (context, [text = null, nodeArgument = null]) => {
-    const level = text === null ? null : parseLevelArgument(text);
-    if (nodeArgument === null) {
-      const client = await context.connect();
-      const { nodeId, address } = await client.admin.status();
-      await show(context, { id: nodeId, address }, await client.admin.logLevel(level));
-      return status.done;
-    }
-    const { freshestHealth: view } = await surveyMembers(context);
-    const targets = nodeArgument === 'all' ? view.members : [findMember(nodeArgument, view)];
-    let worst: number = status.done;
-    for (const target of targets) {
-      if (!(await setLevelAt(context, target, level))) worst = status.failed;
-    }
-    return worst;
-  },
+export const logLevel: Action = async (context, [text = null, nodeArgument = null]) => {
+  const level = text === null ? null : parseLevelArgument(text);
+  if (nodeArgument === null) {
+    const client = await context.connect();
+    const { nodeId, address } = await client.admin.status();
+    await show(context, { id: nodeId, address }, await client.admin.logLevel(level));
+    return status.done;
+  }
+  const { freshestHealth: view } = await surveyMembers(context);
+  const targets = nodeArgument === 'all' ? view.members : [findMember(nodeArgument, view)];
+  let worst: number = status.done;
+  for (const target of targets) {
+    if (!(await setLevelAt(context, target, level))) worst = status.failed;
+  }
+  return worst;
 };
 
 function parseLevelArgument(text: string): LogLevel {

@@ -1,68 +1,34 @@
 import { decodeUtf8, formatCount } from '../../../base/index.ts';
 import { etcdPathToKey } from '../../../core/paths/index.ts';
 import type { LostValue } from '../../../protocol/native/index.ts';
-import type { Flag } from '../../arguments/flags.ts';
-import { forceFlag } from '../../arguments/shared-flags.ts';
 import { askYesOrNo } from '../../ask.ts';
 import { dropLosses } from '../../lost-keys/drop.ts';
 import { findLosses, type Losses } from '../../lost-keys/search.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import { type CommandContext, defineCommand } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
-const flagTable = [
-  { name: 'drop', valuePlaceholder: null, description: 'delete the keys after listing them' },
-  {
-    name: 'yes',
-    aliases: ['y'],
-    valuePlaceholder: null,
-    description: 'do not ask for confirmation',
-  },
-  {
-    ...forceFlag,
-    description: 'drop the keys even if an unreachable node or backup may have them',
-  },
-] as const satisfies Flag[];
+type Context = CommandContext<LostKeysOptions>;
 
-type Context = CommandContext<typeof flagTable>;
+type LostKeysOptions = { readonly drop?: boolean; readonly yes?: boolean };
 
-export const lostKeys = defineCommand({
-  name: 'lost-keys',
-  outlivesReader: () => true,
-  argumentNames: [],
-  flags: flagTable,
-  summary: 'list or drop the keys whose values are damaged beyond repair',
-  help: `Makes every member verify its values and repair them from the other members, its log and the backup. Then lists the
-values of which no copy was found. Needs the read-write secret.
-
-  doozer lost-keys           lists them
-  doozer lost-keys --drop    gives them up, and waits until the members are healthy
-
---drop writes a key again if a replica still has its value, and deletes it otherwise. It keeps a key that was written in
-the meantime. If etcd keys are affected, it also compacts the etcd history up to their deletion, so that etcd clients
-reload. It is safe to repeat.
-
-Without --drop, the exit status is 1 if values are lost, and otherwise 2 if a member could not be checked or repaired.
-With --json, each line is {"path", "etcdKey", "replacedAt"}, where "replacedAt" is the etcd revision that replaced an old
-version. --drop ends with {"deleted", "restored", "compactedAt"}.`,
-  run: async (context) => {
-    if (!context.flags.drop && (context.isForced || context.flags.yes))
-      throw new CliError('Error: --yes and --force have no effect without --drop');
-    const losses = await findLosses(context, 'all');
-    const { values, doubts } = losses;
-    for (const value of values) await printValue(context, value);
-    for (const doubt of doubts) context.printNotice(`doozer: ${doubt}`);
-    if (values.length === 0) return reportNoLoss(context, losses);
-    if (context.flags.drop) return drop(context, losses);
-    const restores = losses.replicas.length > 0 ? ', which first restores what a replica has' : '';
-    const advice = losses.isOutdated
-      ? 'check "doozer status", and run this command again'
-      : `write the keys again if you can, then run "doozer lost-keys --drop"${restores}`;
-    context.printNotice(
-      `doozer: the members found no copy of ${formatCount(values.length, 'value')}; ${advice}`,
-    );
-    return status.not;
-  },
-});
+export const lostKeys: Action<LostKeysOptions> = async (context) => {
+  if (!context.options.drop && (context.isForced || context.options.yes))
+    throw new CliError('Error: --yes and --force have no effect without --drop');
+  const losses = await findLosses(context, 'all');
+  const { values, doubts } = losses;
+  for (const value of values) await printValue(context, value);
+  for (const doubt of doubts) context.printNotice(`doozer: ${doubt}`);
+  if (values.length === 0) return reportNoLoss(context, losses);
+  if (context.options.drop) return drop(context, losses);
+  const restores = losses.replicas.length > 0 ? ', which first restores what a replica has' : '';
+  const advice = losses.isOutdated
+    ? 'check "doozer status", and run this command again'
+    : `write the keys again if you can, then run "doozer lost-keys --drop"${restores}`;
+  context.printNotice(
+    `doozer: the members found no copy of ${formatCount(values.length, 'value')}; ${advice}`,
+  );
+  return status.not;
+};
 
 function printValue({ print }: CommandContext, { path, replacedAt }: LostValue): Promise<void> {
   const key = etcdPathToKey(path);
@@ -104,8 +70,11 @@ async function drop(context: Context, losses: Losses): Promise<number> {
   return status.done;
 }
 
-async function confirm({ flags, terminal }: Context, { replicas, values }: Losses): Promise<void> {
-  if (flags.yes) return;
+async function confirm(
+  { options, terminal }: Context,
+  { replicas, values }: Losses,
+): Promise<void> {
+  if (options.yes) return;
   if (terminal.prompt === undefined)
     throw new CliError(
       'Error: there is no terminal to confirm this; nothing was deleted; add --yes',

@@ -1,40 +1,30 @@
 import { isUnresponsive } from '../../../core/health/index.ts';
 import { surveyMembers } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
-import type { Subcommand } from '../../subcommand.ts';
+import type { Action } from '../../subcommand.ts';
 
-export const members: Subcommand = {
-  name: 'members',
-  isForOperators: true,
-  argumentNames: [],
-  summary: 'list the members of the cluster',
-  help: `Prints one line per member: id, address, role (leader, voter, spare, parked) and slot, or "-" for none. A parked spare
-votes again only if it is promoted explicitly. Unresponsive members are reported on standard error.
-
-With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
-  run: async (context) => {
-    const { isJson, printNotice, print } = context;
-    const { freshestHealth } = await surveyMembers(context);
-    const rows = freshestHealth.members.map(({ id, address, part, slot }) => ({
-      node: id,
-      address,
-      part: id === freshestHealth.leader ? 'leader' : part,
-      slot,
-    }));
-    if (isJson) for (const row of rows) await print('', row);
-    else {
-      const lines = rows.map((row) => [row.node, row.address, row.part, row.slot ?? '-']);
-      await print(formatTable(lines), null);
-    }
-    // Only the leader receives heartbeats from all members.
-    const silent =
-      freshestHealth.role === 'leader'
-        ? freshestHealth.members.filter((member) => isUnresponsive(member, freshestHealth))
-        : [];
-    for (const { address, id, silentMs } of silent) {
-      printNotice(
-        `doozer: ${id} at ${address} has not responded for ${formatElapsed(silentMs)}; to remove it permanently, run: doozer kick ${id}`,
-      );
-    }
-  },
+export const members: Action = async (context) => {
+  const { isJson, printNotice, print } = context;
+  const { freshestHealth } = await surveyMembers(context);
+  const rows = freshestHealth.members.map(({ id, address, part, slot }) => ({
+    node: id,
+    address,
+    part: id === freshestHealth.leader ? 'leader' : part,
+    slot,
+  }));
+  if (isJson) for (const row of rows) await print('', row);
+  else {
+    const lines = rows.map((row) => [row.node, row.address, row.part, row.slot ?? '-']);
+    await print(formatTable(lines), null);
+  }
+  // Only the leader receives heartbeats from all members.
+  const silent =
+    freshestHealth.role === 'leader'
+      ? freshestHealth.members.filter((member) => isUnresponsive(member, freshestHealth))
+      : [];
+  for (const { address, id, silentMs } of silent) {
+    printNotice(
+      `doozer: ${id} at ${address} has not responded for ${formatElapsed(silentMs)}; to remove it permanently, run: doozer kick ${id}`,
+    );
+  }
 };

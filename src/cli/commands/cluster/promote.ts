@@ -1,6 +1,5 @@
 import type { Client, Health } from '../../../client/index.ts';
 import { isResponsive } from '../../../core/health/index.ts';
-import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
@@ -11,68 +10,50 @@ import {
   RetryableCliError,
   retryWithLeaderView,
   slotsDirectory,
-  targetHelp,
   waitUntil,
 } from '../../operators/members.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import { type CommandContext, defineCommand } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
-export const promote = defineCommand({
-  name: 'promote',
-  isForOperators: true,
-  argumentNames: ['node', '[slot]'],
-  flags: [memberTimeoutFlag, forceFlag],
-  summary: 'turn a spare into a voter',
-  examples: ['doozer promote 10.0.0.4:8046'],
-  help: `Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just
-started, the command also waits for it to join. Without <slot>, it uses an empty slot, or creates one and so adds a voter.
-If a voter holds <slot>, the spare replaces it, and the former voter becomes a parked spare.
-
-The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. --force skips these
-checks.
-
-${targetHelp}
-With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`,
-  run: async (context, [text = '', requestedSlot = null]) => {
-    if (requestedSlot !== null) checkSlot(requestedSlot);
-    const { before, target } = await retryWithLeaderView(
-      context,
-      `${text} to join the cluster`,
-      (health) => {
-        const found = findMember(text, health, (member) => isResponsive(member, health));
-        checkMayVote(context, found, health, requestedSlot);
-        return { before: health, target: found };
-      },
-    );
-    const client = await context.connect();
-    const slot = requestedSlot ?? target.slot ?? (await findFreeSlot(client));
-    const former = before.members.find((member) => member.slot === slot && member.id !== target.id);
-    const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
-    checkQuorum(`promote ${target.id}`, [...others, target], before, context.isForced);
-    if (target.slot !== slot) {
-      const path = `${slotsDirectory}/${slot}`;
-      const held = await client.stat(path);
-      // The guard prevents overwriting a concurrent change to the slot.
-      await client.set(path, target.id, held?.kind === 'file' ? held.revision : 0);
-    }
-    const after = await waitUntil(
-      context,
-      `the promotion of ${target.id}`,
-      (health) =>
-        !health.changePending &&
-        isVoterIn(health, target.id) &&
-        (former === undefined || !isVoterIn(health, former.id)),
-    );
-    const { address, id } = target;
-    const line = `${id} at ${address} is now the voter in slot ${slot}`;
-    await printChange(context, after, former ? `${line} instead of ${former.id}` : line, {
-      promoted: id,
-      address,
-      slot,
-      instead: former?.id ?? null,
-    });
-  },
-});
+export const promote: Action = async (context, [text = '', requestedSlot = null]) => {
+  if (requestedSlot !== null) checkSlot(requestedSlot);
+  const { before, target } = await retryWithLeaderView(
+    context,
+    `${text} to join the cluster`,
+    (health) => {
+      const found = findMember(text, health, (member) => isResponsive(member, health));
+      checkMayVote(context, found, health, requestedSlot);
+      return { before: health, target: found };
+    },
+  );
+  const client = await context.connect();
+  const slot = requestedSlot ?? target.slot ?? (await findFreeSlot(client));
+  const former = before.members.find((member) => member.slot === slot && member.id !== target.id);
+  const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
+  checkQuorum(`promote ${target.id}`, [...others, target], before, context.isForced);
+  if (target.slot !== slot) {
+    const path = `${slotsDirectory}/${slot}`;
+    const held = await client.stat(path);
+    // The guard prevents overwriting a concurrent change to the slot.
+    await client.set(path, target.id, held?.kind === 'file' ? held.revision : 0);
+  }
+  const after = await waitUntil(
+    context,
+    `the promotion of ${target.id}`,
+    (health) =>
+      !health.changePending &&
+      isVoterIn(health, target.id) &&
+      (former === undefined || !isVoterIn(health, former.id)),
+  );
+  const { address, id } = target;
+  const line = `${id} at ${address} is now the voter in slot ${slot}`;
+  await printChange(context, after, former ? `${line} instead of ${former.id}` : line, {
+    promoted: id,
+    address,
+    slot,
+    instead: former?.id ?? null,
+  });
+};
 
 function checkSlot(name: string): void {
   if (name.startsWith('-')) {

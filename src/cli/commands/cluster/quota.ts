@@ -9,85 +9,54 @@ import {
   toQuotaFile,
 } from '../../../core/tree/index.ts';
 import type { QuotaEntry } from '../../../protocol/native/index.ts';
-import type { Flag } from '../../arguments/flags.ts';
 import { parsePathArgument } from '../../arguments/path-argument.ts';
 import { writeBuffered } from '../../files/buffered-output.ts';
 import { adviseOnMissingPath } from '../../files/missing-path.ts';
 import { formatTable } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { jsonLine } from '../../output/output.ts';
-import { type CommandContext, defineCommand } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
-const flagTable = [
-  {
-    name: 'files',
-    valuePlaceholder: 'count',
-    description: 'allow this many files below <path>, or "none" for no limit',
-    parse: (text) => ({ filesMax: parseMaximum(text, 'files') }),
-  },
-  {
-    name: 'bytes',
-    valuePlaceholder: 'size',
-    description: 'allow this size below <path>, such as 64MiB, or "none" for no limit',
-    parse: (text) => ({ bytesMax: parseMaximum(text, 'bytes') }),
-  },
-  { name: 'remove', valuePlaceholder: null, description: 'remove the quota of <path>' },
-] as const satisfies Flag[];
+type Context = CommandContext<QuotaOptions>;
 
-type Context = CommandContext<typeof flagTable>;
+type QuotaOptions = {
+  readonly files?: string;
+  readonly bytes?: string;
+  readonly remove?: boolean;
+};
 
-export const quota = defineCommand({
-  name: 'quota',
-  argumentNames: ['[path]'],
-  flags: flagTable,
-  summary: 'limit the files and bytes in a directory',
-  help: `Sets a quota on the directory <path>, which need not exist yet. A write that would take the directory beyond it fails
-with ERR_QUOTA_EXCEEDED, in every protocol. Deleting and shrinking always work. A maximum that you omit stays as it is.
-
-The quota covers all levels below <path>. A file counts with its path, its value and 400 bytes. The etcd keys with the
-prefix /app/ are in /etcd/app. Setting a quota needs the read-write secret.
-
-Without options, prints the quota of <path>, or all quotas. Exit status 1 if <path> has none.
-
-With --json, each line is {"path", "files", "filesMax", "bytes", "bytesMax"}, where a maximum is null if it is not set.`,
-  examples: [
-    'doozer quota /shop --files 10000 --bytes 64MiB',
-    'doozer quota',
-    'doozer quota /shop --remove',
-  ],
-  run: async (context, [given]) => {
-    const changes = parseChanges(context.flags);
-    if (given === undefined) {
-      if (changes !== null)
-        throw new CliError(
-          'Error: name a directory, as in "doozer quota /shop --files 10000"',
-          status.usage,
-        );
-      const quotas = await (await context.connect()).admin.quotas();
-      if (quotas.length === 0) context.printNotice('doozer: no quotas');
-      await print(context, quotas);
-      return status.done;
-    }
-    const path = parsePathArgument(given) as Path;
-    const problem = checkQuotaDirectory(path);
-    if (problem !== null) throw new CliError(`Error: ${problem}`, status.usage);
-    const client = await context.connect();
-    // The guard protects a maximum that the command keeps from another operator's change.
-    const guard = changes === null ? 0 : ((await client.get(toQuotaFile(path)))?.revision ?? 0);
-    const old = await findQuota(client, path);
-    const wanted = { filesMax: old?.filesMax ?? null, bytesMax: old?.bytesMax ?? null, ...changes };
-    const isUnlimited = wanted.filesMax === null && wanted.bytesMax === null;
-    if (isUnlimited && old === undefined) {
-      // A client does not see the quota of a directory that it may read only in part.
-      context.printNotice(`doozer: ${path} has no quota, or you may not read all of it`);
-      return status.not;
-    }
-    if (changes === null) await print(context, old === undefined ? [] : [old]);
-    else if (isUnlimited) await remove(context, path, guard);
-    else await set(context, path, wanted, guard);
+export const quota: Action<QuotaOptions> = async (context, [given]) => {
+  const changes = parseChanges(context.options);
+  if (given === undefined) {
+    if (changes !== null)
+      throw new CliError(
+        'Error: name a directory, as in "doozer quota /shop --files 10000"',
+        status.usage,
+      );
+    const quotas = await (await context.connect()).admin.quotas();
+    if (quotas.length === 0) context.printNotice('doozer: no quotas');
+    await print(context, quotas);
     return status.done;
-  },
-});
+  }
+  const path = parsePathArgument(given) as Path;
+  const problem = checkQuotaDirectory(path);
+  if (problem !== null) throw new CliError(`Error: ${problem}`, status.usage);
+  const client = await context.connect();
+  // The guard protects a maximum that the command keeps from another operator's change.
+  const guard = changes === null ? 0 : ((await client.get(toQuotaFile(path)))?.revision ?? 0);
+  const old = await findQuota(client, path);
+  const wanted = { filesMax: old?.filesMax ?? null, bytesMax: old?.bytesMax ?? null, ...changes };
+  const isUnlimited = wanted.filesMax === null && wanted.bytesMax === null;
+  if (isUnlimited && old === undefined) {
+    // A client does not see the quota of a directory that it may read only in part.
+    context.printNotice(`doozer: ${path} has no quota, or you may not read all of it`);
+    return status.not;
+  }
+  if (changes === null) await print(context, old === undefined ? [] : [old]);
+  else if (isUnlimited) await remove(context, path, guard);
+  else await set(context, path, wanted, guard);
+  return status.done;
+};
 
 /** Returns `null` for "none". @throws CliError */
 function parseMaximum(text: string, name: 'files' | 'bytes'): number | null {
@@ -102,14 +71,18 @@ function parseMaximum(text: string, name: 'files' | 'bytes'): number | null {
 }
 
 /** Returns `null` if no option changes the quota. */
-function parseChanges({ bytes, files, remove }: Context['flags']): Partial<QuotaLimits> | null {
-  if (files === null && bytes === null) return remove ? { filesMax: null, bytesMax: null } : null;
+function parseChanges({ bytes, files, remove }: Context['options']): Partial<QuotaLimits> | null {
+  if (files === undefined && bytes === undefined)
+    return remove ? { filesMax: null, bytesMax: null } : null;
   if (remove)
     throw new CliError(
       'Error: --remove removes both maximums; to remove one, use "--files none" or "--bytes none"',
       status.usage,
     );
-  return { ...files, ...bytes };
+  return {
+    ...(files !== undefined && { filesMax: parseMaximum(files, 'files') }),
+    ...(bytes !== undefined && { bytesMax: parseMaximum(bytes, 'bytes') }),
+  };
 }
 
 const findQuota = async (client: Client, path: Path): Promise<QuotaEntry | undefined> =>

@@ -1,54 +1,37 @@
 import { isUnresponsive } from '../../../core/health/index.ts';
-import { forceFlag, memberTimeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   findMember,
   getLeaderView,
   type Member,
-  targetHelp,
   transferAndWait,
 } from '../../operators/members.ts';
 import { CliError } from '../../output/cli-error.ts';
-import { defineCommand } from '../../subcommand.ts';
+import type { Action } from '../../subcommand.ts';
 
 const isVoting = ({ part }: Member): boolean => part === 'voter';
 
-export const transfer = defineCommand({
-  name: 'transfer',
-  isForOperators: true,
-  argumentNames: ['[node]'],
-  flags: [memberTimeoutFlag, forceFlag],
-  summary: 'transfer leadership to another voter',
-  examples: ['doozer transfer 10.0.0.2:8046'],
-  help: `Transfers leadership to <node>, or to the most up-to-date voter, and waits until that node is the leader. Requests are
-delayed briefly, but none are lost.
-
-${targetHelp}
-With --json: {"leader": ID, "before": ID, "term": TERM}.`,
-  run: async (context, [text = null]) => {
-    const before = await getLeaderView(context);
-    const target = text === null ? null : findMember(text, before, isVoting);
-    if (target !== null && target.part !== 'voter') {
-      throw new CliError(`Error: ${target.id} is not a voter, so it cannot become the leader`);
-    }
-    if (
-      target !== null &&
-      target.id !== before.nodeId &&
-      isUnresponsive(target, before) &&
-      !context.isForced
-    ) {
-      throw new CliError(
-        `Error: ${target.id} at ${target.address} is unresponsive; use --force to try anyway`,
-      );
-    }
-    const isDone = target?.id === before.nodeId;
-    const after = isDone
-      ? before
-      : await transferAndWait(context, before.nodeId, target?.id ?? null);
-    const leader = after.leader ?? before.nodeId;
-    await context.print(`${leader} is ${isDone ? 'already' : 'now'} the leader\n`, {
-      leader,
-      before: before.nodeId,
-      term: after.term,
-    });
-  },
-});
+export const transfer: Action = async (context, [text = null]) => {
+  const before = await getLeaderView(context);
+  const target = text === null ? null : findMember(text, before, isVoting);
+  if (target !== null && target.part !== 'voter') {
+    throw new CliError(`Error: ${target.id} is not a voter, so it cannot become the leader`);
+  }
+  if (
+    target !== null &&
+    target.id !== before.nodeId &&
+    isUnresponsive(target, before) &&
+    !context.isForced
+  ) {
+    throw new CliError(
+      `Error: ${target.id} at ${target.address} is unresponsive; use --force to try anyway`,
+    );
+  }
+  const isDone = target?.id === before.nodeId;
+  const after = isDone ? before : await transferAndWait(context, before.nodeId, target?.id ?? null);
+  const leader = after.leader ?? before.nodeId;
+  await context.print(`${leader} is ${isDone ? 'already' : 'now'} the leader\n`, {
+    leader,
+    before: before.nodeId,
+    term: after.term,
+  });
+};

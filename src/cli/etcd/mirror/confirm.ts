@@ -1,15 +1,15 @@
 import { askYesOrNo } from '../../ask.ts';
-import type { EtcdContext } from '../flags.ts';
+import type { EtcdContext } from '../options.ts';
 import { MirrorError } from './errors.ts';
 
 /** Prints the plan, and asks unless `--yes` is given. @throws MirrorError without a yes. */
 export async function confirm(
-  { flags, terminal }: EtcdContext,
+  { options, terminal }: EtcdContext,
   plan: readonly string[],
   question: string,
 ): Promise<void> {
   for (const line of plan) terminal.printError(line);
-  if (flags.yes) return;
+  if (options.yes) return;
   if (terminal.prompt === undefined)
     throw new MirrorError('there is no terminal to confirm this; add --yes');
   if (!(await askYesOrNo(terminal.prompt, question))) throw new MirrorError('it was not confirmed');

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { nodesDirectory } from '../../../core/paths/index.ts';
 import { rootName } from '../../../core/tree/index.ts';
 import { createClientTlsLoader } from '../../../io/tls/index.ts';
-import type { EtcdContext } from '../flags.ts';
+import type { EtcdContext } from '../options.ts';
 import { GrpcError } from './errors.ts';
 import { type EtcdAccess, EtcdClient } from './etcd-client.ts';
 import { parseEndpoints } from './options.ts';
@@ -18,9 +18,9 @@ export async function connectToMirror(
   source: EtcdAccess,
 ): Promise<EtcdClient> {
   const { tls } = await context.connectOptions();
-  const given = context.flags['mirror-endpoints'];
+  const given = context.options.mirrorEndpoints;
   const urls =
-    given === null
+    given === undefined
       ? await listAdvertisedUrls(target)
       : parseEndpoints(given, source.loadTls !== null || tls !== undefined);
   const loaders = [

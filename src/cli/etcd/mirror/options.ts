@@ -1,8 +1,8 @@
-// Reads how to reach etcd from the flags, or from the variables of etcdctl.
+// Reads how to reach etcd from the options, or from the variables of etcdctl.
 import { truncateForMessage } from '../../../base/index.ts';
 import { createClientTlsLoader } from '../../../io/tls/index.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { EtcdContext } from '../flags.ts';
+import type { EtcdContext } from '../options.ts';
 import type { EtcdAccess } from './etcd-client.ts';
 
 const defaultPort = '2379';
@@ -13,12 +13,12 @@ export const usageError = (problem: string): CliError =>
   new CliError(`doozer: ${problem}`, status.usage);
 
 export function readEtcdAccess(
-  { flags, terminal: { env } }: EtcdContext,
+  { options, terminal: { env } }: EtcdContext,
   argument: string | null,
 ): EtcdAccess {
-  const read = (name: 'cacert' | 'cert' | 'key' | 'user'): string | undefined =>
-    flags[`etcd-${name}`] ?? (env[`ETCDCTL_${name.toUpperCase()}`] || undefined);
-  const [caFile, certFile, keyFile] = [read('cacert'), read('cert'), read('key')];
+  const read = (name: 'Cacert' | 'Cert' | 'Key' | 'User'): string | undefined =>
+    options[`etcd${name}`] ?? (env[`ETCDCTL_${name.toUpperCase()}`] || undefined);
+  const [caFile, certFile, keyFile] = [read('Cacert'), read('Cert'), read('Key')];
   const files = {
     ...(caFile && { caFile }),
     ...(certFile && { certFile }),
@@ -31,7 +31,7 @@ export function readEtcdAccess(
   return {
     urls: parseEndpoints(endpoints, hasTls),
     loadTls: hasTls ? createClientTlsLoader(files) : null,
-    user: parseUser(read('user'), env['ETCDCTL_PASSWORD']),
+    user: parseUser(read('User'), env['ETCDCTL_PASSWORD']),
   };
 }
 

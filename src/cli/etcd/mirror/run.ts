@@ -1,8 +1,8 @@
 // The forms of `doozer etcd import` that work with a running etcd. Start at `Follower` and `cutOver`.
 import { SnapshotFileError } from '../../../protocol/etcd/index.ts';
 import { CliError } from '../../output/cli-error.ts';
-import type { EtcdContext } from '../flags.ts';
 import { ImportRejected } from '../import-commands.ts';
+import type { EtcdContext } from '../options.ts';
 import { compare } from './compare.ts';
 import { abortCutOver, cutOver } from './cut-over.ts';
 import { ClaimLost, explain, GrpcError, MirrorError, SnapshotNeeded } from './errors.ts';
@@ -34,12 +34,12 @@ export async function runMirrorCommand(
   if (other !== undefined)
     throw usageError(`--${mode} and --${other} exclude each other; give one`);
   const [guards = false, reloads = false] = (['guard', 'reload'] as const).map((name) => {
-    const isOn = context.flags[name];
+    const isOn = context.options[name];
     if (isOn && mode !== 'follow') throw usageError(`--${name} needs --follow`);
     return isOn;
   });
-  for (const name of ['skip-users', 'skip-hash-check'] as const)
-    if (context.flags[name]) throw usageError(`--${name} applies only to a file`);
+  if (context.options.skipUsers) throw usageError('--skip-users applies only to a file');
+  if (context.options.skipHashCheck) throw usageError('--skip-hash-check applies only to a file');
   let sides: Sides | undefined;
   try {
     if (mode === 'take-over') return void (await takeOver(context, endpoints));

@@ -1,4 +1,4 @@
-import type { EtcdContext } from '../flags.ts';
+import type { EtcdContext } from '../options.ts';
 import { MirrorError } from './errors.ts';
 import { type EtcdAccess, EtcdClient } from './etcd-client.ts';
 import { connectToMirror } from './mirror-client.ts';

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { limits } from '../../../base/index.ts';
 import { formatElapsed } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { EtcdContext } from '../flags.ts';
+import type { EtcdContext } from '../options.ts';
 import { confirm } from './confirm.ts';
 import { ClaimLost, isTransient, MirrorError } from './errors.ts';
 import { parseEndpoints } from './options.ts';

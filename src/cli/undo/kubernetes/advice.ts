@@ -1,10 +1,10 @@
-import type { UndoContext } from '../flags.ts';
+import type { UndoContext } from '../options.ts';
 
 const manifest = 'kube-controller-manager.yaml';
 
 /** Returns the instruction to repeat the undo. A time such as "10 minutes ago" would have moved on. */
-export const formatRepeat = ({ flags }: UndoContext, revision: number): string =>
-  `Run this command again${flags.to === null ? '' : `, with --to doozer:${revision}`}.`;
+export const formatRepeat = ({ options }: UndoContext, revision: number): string =>
+  `Run this command again${options.to === undefined ? '' : `, with --to doozer:${revision}`}.`;
 
 /**
  * Returns the steps for an undo without a running controller manager. A restart also clears the

@@ -4,15 +4,13 @@
 // one when the owner returns. It then deletes dependents without asking the API server for the owner.
 import { CliError } from '../../output/cli-error.ts';
 import type { CommandContext } from '../../subcommand.ts';
-import type { UndoContext } from '../flags.ts';
+import type { UndoContext } from '../options.ts';
 import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { findControllerManagerState } from './controller-manager.ts';
 import { findOrphans } from './missing-owners.ts';
 import { isNamespacePath, isTerminating } from './namespaces.ts';
 import { findPlannedObjects, formatObjectCount, type PlannedObjects } from './planned-objects.ts';
-
-const overrideFlag = 'skip-controller-check';
 
 /**
  * Warns about the Kubernetes objects in `plan` that may not last. `revision` is the state that it restores.
@@ -32,7 +30,7 @@ export async function checkKubernetesPlan(
   }
   for (const objects of await findPlannedObjects(plan)) {
     await warnAboutObjects(context, objects);
-    if (!context.flags[overrideFlag]) await checkCollector(context, objects, revision);
+    if (!context.options.skipControllerCheck) await checkCollector(context, objects, revision);
   }
 }
 
@@ -76,7 +74,7 @@ async function checkCollector(
   objects: PlannedObjects,
   revision: number,
 ): Promise<void> {
-  const { flags, printNotice } = context;
+  const { options, printNotice } = context;
   const endangered = objects.listEndangered();
   if (endangered.length === 0) {
     const opaque = objects.all.filter(({ isRestored, metadata }) => isRestored && !metadata);
@@ -102,9 +100,8 @@ async function checkCollector(
       );
     case 'unchanged': {
       const problem = 'kube-controller-manager has not restarted since the deletion';
-      const details = `It runs as ${state.holder}. Its ${risk}.\n${steps}\nTo write anyway, add --${overrideFlag}.`;
-      if (!flags['dry-run'])
-        throw new CliError(`Error: ${problem}; nothing was changed\n${details}`);
+      const details = `It runs as ${state.holder}. Its ${risk}.\n${steps}\nTo write anyway, add --skip-controller-check.`;
+      if (!options.dryRun) throw new CliError(`Error: ${problem}; nothing was changed\n${details}`);
       printNotice(`doozer: warning: ${problem}, so the undo would be refused\n${details}`);
     }
   }

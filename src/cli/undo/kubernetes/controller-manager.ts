@@ -10,9 +10,9 @@ import { compileGlob } from '../../../core/paths/index.ts';
 import { CliError } from '../../output/cli-error.ts';
 import { readHistory } from '../../retained-history.ts';
 import type { CommandContext } from '../../subcommand.ts';
-import type { UndoContext } from '../flags.ts';
 import { readTargetState } from '../from-backup.ts';
 import { withLongestHistory } from '../members.ts';
+import type { UndoContext } from '../options.ts';
 import { type LeaderLease, parseLease } from './objects.ts';
 
 export type ControllerManagerState =
@@ -129,7 +129,7 @@ async function findHolderInBackup(
   path: string,
 ): Promise<string | null> {
   const { admin } = await context.connect();
-  const url = context.flags.backup ?? (await admin.health()).backup?.store;
+  const url = context.options.backup ?? (await admin.health()).backup?.store;
   const { lineage } = await admin.members();
   if (!url || !lineage) return null;
   context.printNotice('doozer: reading the earlier holder of that Lease from the backup');

@@ -9,7 +9,7 @@ import { rethrowWithUnknownEffect } from '../../output/errors.ts';
 import { jsonLine } from '../../output/output.ts';
 import { formatBar, withProgress } from '../../output/progress.ts';
 import type { CommandContext } from '../../subcommand.ts';
-import type { UndoContext } from '../flags.ts';
+import { listBackupWords, type UndoContext } from '../options.ts';
 import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { isNamespacePath } from './namespaces.ts';
@@ -50,7 +50,7 @@ export async function verifyKubernetesObjects(
     isJson ? jsonLine({ path, action: 'lost' }) : `lost ${path}: it was deleted or replaced\n`;
   await writeBuffered(terminal, lost.map(formatLost));
   const repeat =
-    context.flags.to === null
+    context.options.to === undefined
       ? `Run: ${formatRestore(context, [...lost, ...expected.filter(mayHaveOwner)], revision)}`
       : formatRepeat(context, revision);
   throw new CliError(
@@ -109,14 +109,17 @@ function isLost(object: PlannedObject, file: FileContent | null, writtenRevision
 
 /** A second --change would skip the lost objects, because they were changed again later. */
 function formatRestore(
-  context: CommandContext,
+  context: UndoContext,
   objects: readonly PlannedObject[],
   revision: number,
 ): string {
   const directories = new Set(objects.map(({ path }) => path.slice(0, path.lastIndexOf('/'))));
-  const backupWords = context.flags.given.flatMap(([name, value]) =>
-    name.startsWith('backup') ? [`--${name}`, value] : [],
-  );
   const target = ['--to', `doozer:${revision}`, '--deleted'];
-  return formatDoozerCommand(context, 'undo', ...directories, ...target, ...backupWords);
+  return formatDoozerCommand(
+    context,
+    'undo',
+    ...directories,
+    ...target,
+    ...listBackupWords(context),
+  );
 }

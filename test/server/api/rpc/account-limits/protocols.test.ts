@@ -47,8 +47,9 @@ it('keeps limits through other changes, and lists them outside the table', async
   const { output, errors } = await access('');
   expect(output).not.toContain('leases');
   expect(errors).toContain('kept has the limits --leases 5');
-  for (const line of ['limit kept --leases 0', 'limit kept --leases 1.5', 'renew kept --leases 1'])
+  for (const line of ['limit kept --leases 0', 'limit kept --leases 1.5'])
     expect(await access(line), line).toMatchObject({ status: 127, output: '' });
+  expect(await access('renew kept --leases 1')).toMatchObject({ status: 2, output: '' });
 });
 
 it('counts the connections of all protocols together, and evicts them all', async () => {

@@ -1,0 +1,6 @@
+export type BackupOptions = {
+  readonly at?: string;
+  readonly cluster?: string;
+  readonly backupKey?: string;
+  readonly yes?: boolean;
+};

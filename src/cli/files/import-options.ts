@@ -1,0 +1,12 @@
+export type ImportOptions = {
+  readonly format?: string;
+  readonly document?: string;
+  readonly escapeKeys?: boolean;
+  readonly nest?: boolean;
+  readonly directoryValue?: string;
+  readonly dryRun?: boolean;
+  readonly prune?: boolean;
+  readonly merge?: boolean;
+  readonly force?: boolean;
+  readonly yes?: boolean;
+};
