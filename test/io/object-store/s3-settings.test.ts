@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
 import { proxyFor } from '../../../src/io/object-store/connection.ts';
@@ -105,6 +105,13 @@ describe('proxy', () => {
     await exercise(await open({ ...env, DOOZER_S3_ADDRESSING_STYLE: 'virtual' }, endpoint));
     expect(new Set(seen)).toEqual(new Set([`CONNECT backups.shop.example:${port}`]));
     await expect((await open(env, endpoint)).read('a')).rejects.toMatchObject(refusal('ALTNAME'));
+  });
+
+  test("is not chosen by Node's own fetch, which follows NODE_USE_ENV_PROXY", async () => {
+    const globalFetch = vi.spyOn(globalThis, 'fetch');
+    onTestFinished(() => globalFetch.mockRestore());
+    await exercise(await open());
+    expect(globalFetch).not.toHaveBeenCalled();
   });
 
   test('forwards plain HTTP without a tunnel', async () => {
