@@ -215,8 +215,8 @@ export class Client extends Namespace {
   }
 
   /**
-   * Prepares the client for `close`. Stops every `lead` for good, and waits until no request,
-   * `update`, `deleteTree`, function under `withLock` or task of `lead` is in progress. Watches, waits
+   * Prepares the client for `close`. Stops every `lead` and `share` for good, and waits until no request,
+   * `update`, `deleteTree`, function under `withLock` or task of `lead` or `share` is in progress. Watches, waits
    * for locks, and a function or task that awaits this call are not awaited. Returns `false` if the
    * timeout passed first.
    */
@@ -230,7 +230,7 @@ export class Client extends Namespace {
 
   /**
    * Closes the client. First it aborts the `lost` signal of each function under `withLock` and each
-   * task of `lead`, and keeps their locks until they have returned, unless you pass `force`. Inside
+   * task of `lead` and `share`, and keeps their locks until they have returned, unless you pass `force`. Inside
    * such a function, the call waits only for the others, and the client closes when the function returns.
    *
    * Pending requests then fail with ERR_STOPPED, or with ERR_OUTCOME_UNKNOWN if they are writes that

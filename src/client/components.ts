@@ -21,7 +21,7 @@ const connectTimeoutMs = 1500;
 
 export type ClientComponents = {
   readonly cleanups: Cleanups;
-  /** Aborted by `drain` and `close`, to stop every `lead`. */
+  /** Aborted by `drain` and `close`, to stop every `lead` and `share`. */
   readonly drainController: AbortController;
   readonly enqueuer: Enqueuer;
   readonly heldLocks: HeldLocks;
@@ -31,6 +31,7 @@ export type ClientComponents = {
   readonly connectionEvents: ConnectionEvents;
   readonly privateFiles: PrivateFiles | undefined;
   readonly processId: string | undefined;
+  readonly processName: string;
   readonly requests: Requests;
   /** Sends the writes of a lock's holder. `null` for those without a lock's guard. */
   readonly sendFenced: Requests['send'] | null;
@@ -98,6 +99,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     connectionEvents,
     privateFiles: deps.privateFiles,
     processId: deps.processId,
+    processName: deps.processName ?? 'worker',
     requests,
     sendFenced: null,
     sessions,

@@ -52,6 +52,7 @@ export type { InstanceOptions, Registration } from './services/registration.ts';
 export { validateInstance } from './services/registration.ts';
 export type { Service, ServiceOptions } from './services/service.ts';
 export { applyServiceChange, pickByWeight, toServiceFile } from './services/service.ts';
+export type { Shard, ShardTask, ShareOptions } from './share/types.ts';
 export { isTemporary, oldestRevision } from './transport/reply-errors.ts';
 export type {
   CallOptions,

@@ -98,6 +98,8 @@ import {
 import { type Lock, type QueueClient, QueueEntry } from './locks/queue.ts';
 import { readFirstPage } from './locks/queue-search.ts';
 import { withQueueTimeout } from './locks/queue-timeout.ts';
+import { share } from './share/share.ts';
+import type { ShardTask, ShareOptions } from './share/types.ts';
 import type { Requests } from './transport/requests.ts';
 import { withTimeout } from './transport/with-timeout.ts';
 import type {
@@ -779,6 +781,35 @@ export class Namespace {
       task,
       captured,
     );
+  }
+
+  /**
+   * Makes this client a worker of the job at `path`, a directory used only for this job. The workers
+   * divide its `count` shards (1 to 4,096) evenly, and each calls `task` for each of its own. A task
+   * that throws or returns starts again. The worker outlasts any outage. It leaves the job and resolves
+   * when the signal is aborted, or the client is drained or closed.
+   *
+   * @example
+   * await client.share('/jobs/billing', 64, async (shard) => {
+   *   let offset = Number(shard.checkpoint?.text() ?? 0);
+   *   while (!shard.signal.aborted) await shard.save(String((offset = await bill(shard.id, offset))));
+   * });
+   *
+   * @throws ERR_BAD_ARGUMENT if the running workers have another count; the errors of `lock`, except those
+   * that an outage causes; the error of a task that fails while the worker leaves.
+   */
+  async share(
+    path: string,
+    count: number,
+    task: ShardTask,
+    options: ShareOptions = {},
+  ): Promise<void> {
+    const client = {
+      ...this.#lockQueueClient,
+      follow: this.follow.bind(this),
+      set: this.set.bind(this),
+    };
+    return share(this.#components, client, [path, count, task, options]);
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

@@ -121,6 +121,12 @@ const floorsWithEtcd: CoverageCounts = Object.fromEntries([
   ...Object.entries(etcdCoverageMinimums).map(([name, floor]) => [`etcd.${name}`, floor]),
 ]);
 
+const floorsWithShards: CoverageCounts = {
+  shardRuns: 5000,
+  shardSaves: 20_000,
+  shardsTakenOver: 150,
+};
+
 const floorsWithRepair: CoverageCounts = {
   startsWithoutCount: 150,
   hiddenFounders: 100,
@@ -165,6 +171,7 @@ export function findCoverageGaps(
     backup,
     etcd,
     repair,
+    shards,
     supervised,
   }: PlanFeatures & { readonly repair?: boolean; readonly supervised?: boolean } = {},
 ): string[] {
@@ -172,7 +179,11 @@ export function findCoverageGaps(
   const imageRuns = counts['images.runs'] ?? 0;
   const usual = etcd ? floorsWithEtcd : coverageMinimums;
   const floors = supervised ? floorsWithSupervisor : repair ? floorsWithRepair : usual;
-  for (const [name, floor] of Object.entries({ ...floors, ...floorsWithImages })) {
+  for (const [name, floor] of Object.entries({
+    ...floors,
+    ...(shards && floorsWithShards),
+    ...floorsWithImages,
+  })) {
     if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))
       continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;

@@ -3,6 +3,7 @@
 import { assert, type ErrorCode, type KeyForm } from '../base/index.ts';
 import type { WrittenBy } from '../protocol/native/index.ts';
 import { IssuedKeys } from './issued-keys.ts';
+import type { SimProcess } from './process.ts';
 
 /** A client request. Bodies are strings, and each write in a run has a unique body. */
 export type ClientRequest =
@@ -259,6 +260,19 @@ export type LockHold = {
   releasedAtMs: number | null;
 };
 
+/** One call of the task of a shared job. */
+export type ShardRun = {
+  readonly process: SimProcess;
+  readonly shard: number;
+  readonly token: number;
+  readonly signal: AbortSignal;
+  readonly checkpoint: string | null;
+  readonly saves: { readonly body: string; readonly revision: number }[];
+  readonly startedAtMs: number;
+  /** When it returned, or was reported as fenced. */
+  endedAtMs: number | null;
+};
+
 /** A write that only the lock holder may perform, protected by the library's guard. */
 export type GuardedWrite = {
   readonly operation: Pick<HistoryOperation, 'asked' | 'told' | 'workload'>;
@@ -277,6 +291,9 @@ export class ClientHistory {
   readonly extraRenewersByLease = new Map<number, LeaseHolder>();
   readonly lockHolds: LockHold[] = [];
   readonly guardedWrites: GuardedWrite[] = [];
+  readonly shardRuns: ShardRun[] = [];
+  readonly sharerNames = new Map<SimProcess, string>();
+  hasJobSettled = false;
   readonly issuedKeys = new IssuedKeys();
   /** The bodies of the run driver's writes that a node reported as having no effect. */
   readonly noEffectWriteBodies = new Set<string>();

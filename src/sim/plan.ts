@@ -120,6 +120,8 @@ export type PlanFeatures = {
   readonly etcd?: boolean;
   /** With `etcd`, always adds member calls. Otherwise only some runs have them. */
   readonly members?: boolean;
+  /** Adds workers that share a job. */
+  readonly shards?: boolean;
 };
 
 /**
@@ -145,6 +147,7 @@ export function drawPlan(
     replicas = false,
     etcd = false,
     members = false,
+    shards = false,
   }: PlanFeatures = {},
 ): Plan {
   const prng = createPrng(seed);
@@ -162,6 +165,7 @@ export function drawPlan(
     ...drawWorkloads(prng, shape),
     ...drawLockers(seed, shape),
     ...drawKeyTakers(seed, shape),
+    ...(shards ? drawSharers(seed, shape) : []),
   ];
   const native = { seed, shape, steps, workloads };
   const plan = etcd ? withEtcd(native) : native;
@@ -414,6 +418,19 @@ function drawLockers(seed: number, shape: RunShape): WorkloadPlan[] {
     seed: below(2 ** 30),
     tasks: [],
     killedAfterMs: below(6) === 0 ? below(shape.lengthMs) : null,
+    waitMaxMs: 5500,
+    sessionLengthMs: [1500, 30_000, 30_000, null][below(4)] ?? null,
+  }));
+}
+
+function drawSharers(seed: number, shape: RunShape): WorkloadPlan[] {
+  const { below } = createPrng(seed ^ 0x54a2d5);
+  return Array.from({ length: 2 + below(3) }, (_, i) => ({
+    name: `s${i}`,
+    kind: 'sharer',
+    seed: below(2 ** 30),
+    tasks: [],
+    killedAfterMs: below(4) === 0 ? below(shape.lengthMs) : null,
     waitMaxMs: 5500,
     sessionLengthMs: [1500, 30_000, 30_000, null][below(4)] ?? null,
   }));

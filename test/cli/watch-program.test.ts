@@ -92,14 +92,14 @@ it('gives the initial run the value of a file', async () => {
 
 it('prints the existing files once with --initial, and then the changes', async () => {
   const first = await client().set('/listed/a', '1');
-  await client().set('/listed/b', '2');
+  const second = await client().set('/listed/b', '2');
   const used = terminal();
   const watching = run('watch /listed/* --initial', used);
   await until(() => used.output.includes('/listed/b'), 'the existing files');
-  await client().delete('/listed/a');
+  const third = await client().delete('/listed/a');
   await until(() => used.output.includes('del'), 'the deletion');
   used.pressCtrlC();
   expect((await watching).output).toBe(
-    `/listed/a ${first} set 1\n1\n/listed/b ${first + 1} set 1\n2\n/listed/a ${first + 2} del 0\n\n`,
+    `/listed/a ${first} set 1\n1\n/listed/b ${second} set 1\n2\n/listed/a ${third} del 0\n\n`,
   );
 });

@@ -180,6 +180,11 @@ export const dataLimits = {
   deleteTreeIdleStepsMax: 1000,
   /** The permits of a client's semaphore. Each acquisition reads that many entries. */
   semaphorePermitsMax: 1000,
+  /** The shards of a shared job. One worker may run all of them, with two watches for each. */
+  shardsMax: 4096,
+  /** The workers of a shared job, and the characters of a worker's name. Its plan is one file that lists them. */
+  shareWorkersMax: 1000,
+  shareNameLengthMax: 128,
   /**
    * Leases per cluster, and separately sessions. At the limit, only locks and clients that hold few
    * get new ones, from a reserve (see `hasLeaseCapacity`).

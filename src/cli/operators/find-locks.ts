@@ -7,16 +7,22 @@ import {
   listQueueGlobs,
   locateEntry,
   type QueueEntry,
+  type ShareSummary,
+  summariseShare,
 } from '../../core/locks/index.ts';
 import { comparePaths, compileGlob, isInEtcd, type Path } from '../../core/paths/index.ts';
 
 type WalkedEntry = QueueEntry & { readonly file: WalkedFile };
 
+export type FoundEntry = {
+  readonly file: WalkedFile;
+  readonly isHeld: boolean;
+  /** Set if the entry stands for a whole shared job. */
+  readonly share?: ShareSummary<unknown> & { readonly path: string };
+};
+
 /** Returns the holders and waiters at or below the path or glob `selection`, in queue order. */
-export async function findLocks(
-  client: Client,
-  selection: string,
-): Promise<{ readonly file: WalkedFile; readonly isHeld: boolean }[]> {
+export async function findLocks(client: Client, selection: string): Promise<FoundEntry[]> {
   const queues = new Map<string, LockQueue<WalkedEntry>>();
   const seen = new Set<string>();
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
@@ -54,11 +60,18 @@ export async function findLocks(
     .filter(({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path))
     .sort((a, b) => comparePaths(a.id as Path, b.id as Path))
     .flatMap((queue) =>
-      queue.entries
-        .filter(({ path }) => selected.has(path))
-        .sort((a, b) => a.token - b.token)
-        .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
+      queue.first.kind === 'share'
+        ? toShareEntry(queue)
+        : queue.entries
+            .filter(({ path }) => selected.has(path))
+            .sort((a, b) => a.token - b.token)
+            .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
     );
+}
+
+function toShareEntry({ entries, first }: LockQueue<WalkedEntry>): FoundEntry {
+  const summary = summariseShare(entries, ({ file }) => file.text());
+  return { file: first.file, isHeld: true, share: { ...summary, path: first.lock } };
 }
 
 /** Maps the leases that this client may see to their etcd ids. */

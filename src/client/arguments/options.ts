@@ -184,6 +184,10 @@ export const leadRules = {
   names: ['lengthMs', 'onRetry', 'signal'],
 } as const satisfies OptionRules;
 
+export const shareRules = {
+  names: [...leadRules.names, 'name', 'restartMs', 'stopTimeoutMs', 'progressTimeoutMs'],
+} as const satisfies OptionRules;
+
 export const deleteTreeRules = {
   names: ['guard', 'onProgress', ...callOptionNames],
 } as const satisfies OptionRules;

@@ -243,7 +243,7 @@ function failedWhileStopping({ path }: Leadership, { error }: StopFailure): Clus
 }
 
 /** Whether the error, or one of its causes, only reports that `signal` was aborted. */
-function isCancellation(error: unknown, signal: AbortSignal): boolean {
+export function isCancellation(error: unknown, signal: AbortSignal): boolean {
   const seen = new Set<unknown>();
   for (let link = error; !seen.has(link); link = link['cause']) {
     if (signal.aborted && link === signal.reason) return true;
@@ -255,5 +255,5 @@ function isCancellation(error: unknown, signal: AbortSignal): boolean {
   return false;
 }
 
-const isCausedByClose = (error: unknown): boolean =>
+export const isCausedByClose = (error: unknown): boolean =>
   error instanceof ClusterError && (error.code === 'ERR_STOPPED' || isTemporary(error));

@@ -8,7 +8,7 @@ import { QueueEntry } from './queue.ts';
 const callerCheckMs = 20;
 const patienceMs = 30_000;
 
-/** The running functions of `withLock` and `lead`, whose locks `close` keeps until they return. */
+/** The running functions of `withLock`, `lead` and `share`, whose locks `close` keeps until they return. */
 export class LockHolders {
   readonly #clock: Clock;
   readonly #entryByFrame = new Map<AwaitingFrame, QueueEntry>();

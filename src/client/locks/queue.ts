@@ -109,7 +109,7 @@ export type QueueBlocker = {
 /** Returns `null` if the entry need not wait, and `missing` if its file no longer exists. */
 type FindBlocker = (options: CallOptions) => Promise<QueueBlocker | null | 'missing'>;
 
-const defaultLengthMs = 10_000;
+export const defaultLengthMs = 10_000;
 /** Most locks are released sooner, and then need no watch. It still starts at the lock's revision. */
 const watchDelayMs = 100;
 

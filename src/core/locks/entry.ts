@@ -1,8 +1,9 @@
 import { isInEtcd, type Path, path as toPath } from '../paths/index.ts';
+import { shareDirectoryName, workersDirectoryName } from './share.ts';
 
 export const locksDirectory: Path = toPath('/lock');
 
-export type LockKind = 'lock' | 'election' | 'program' | 'read-write' | 'http' | 'etcd';
+export type LockKind = 'lock' | 'election' | 'program' | 'read-write' | 'http' | 'etcd' | 'share';
 
 export type EntryFile = {
   readonly path: string;
@@ -23,10 +24,13 @@ export type EntryPlacement = {
   /** False for a file that only blocks the queue, such as a copy or one that has lost its lease. */
   readonly hasOwner: boolean;
   readonly hasPermit: boolean;
+  /** In a shared job, the shard that the entry holds or waits for. The other entries are its workers. */
+  readonly shard?: number;
 };
 
 /** The ids that a cluster generates are longer than most names that happen to be hexadecimal. */
 const generatedLeaseName = /^[0-9a-f]{12,16}=$/;
+const shareQueue = new RegExp(`^(.*)/\\${shareDirectoryName}/(${workersDirectoryName}|\\d+)$`);
 
 /** Returns the file's place in a lock, or `null` if it is an ordinary file. */
 export function locateEntry(file: EntryFile): EntryPlacement | null {
@@ -49,6 +53,11 @@ export function locateEntry(file: EntryFile): EntryPlacement | null {
   }
   const token = Number(name);
   const hasOwner = isLeased && token === created;
+  const [, job, part] = shareQueue.exec(directory) ?? [];
+  if (job !== undefined) {
+    const shard = part === workersDirectoryName ? {} : { shard: Number(part) };
+    return { ...plain, ...shard, lock: job || '/', kind: 'share', token, hasOwner };
+  }
   const [, parent, side] = /^(.+)\/(read|write)$/.exec(directory) ?? [];
   // `doozer lock read` is a plain lock.
   if (parent !== undefined && parent !== locksDirectory && parent !== '/election') {
@@ -70,6 +79,7 @@ function toPlainKind(directory: string): LockKind {
 export function listQueueGlobs({ kind, lock }: EntryPlacement): string[] {
   if (kind === 'http') return [];
   if (kind === 'etcd') return [`${lock}/**`];
+  if (kind === 'share') return [`${lock === '/' ? '' : lock}/${shareDirectoryName}/*/0*`];
   if (kind === 'read-write') return [`${lock}/read/0*`, `${lock}/write/0*`];
   return [lock === '/' ? '/0*' : `${lock}/0*`];
 }

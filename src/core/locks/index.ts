@@ -10,3 +10,12 @@ export {
   locksDirectory,
 } from './entry.ts';
 export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';
+export {
+  formatShards,
+  parseShareWorker,
+  type ShareSummary,
+  type ShareWorker,
+  shareDirectoryName,
+  summariseShare,
+  workersDirectoryName,
+} from './share.ts';

@@ -1,4 +1,5 @@
 import { type EntryPlacement, locksDirectory } from './entry.ts';
+import { shareDirectoryName } from './share.ts';
 
 export type QueueEntry = EntryPlacement & { readonly path: string };
 
@@ -38,8 +39,9 @@ export function addToQueue<Entry extends QueueEntry>(
   queues: Map<string, LockQueue<Entry>>,
   entry: Entry,
 ): void {
-  // A plain lock and a read-write lock on one path are independent.
-  const id = entry.mode === null ? entry.lock : `${entry.lock}/*`;
+  // A plain lock, a read-write lock and a shared job on one path are independent.
+  const suffix = entry.kind === 'share' ? `/${shareDirectoryName}` : entry.mode && '/*';
+  const id = entry.lock + (suffix ?? '');
   const queue = queues.get(id) ?? new LockQueue(id, entry);
   queues.set(id, queue);
   queue.add(entry);

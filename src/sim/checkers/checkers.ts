@@ -30,6 +30,7 @@ import type { LogCopy, NodeModel } from './node-log.ts';
 import { OutcomeChecker } from './outcomes.ts';
 import { ReplicaChecker } from './replicas.ts';
 import { findMembershipEntry, formatPosition } from './seen-entries.ts';
+import { checkShards } from './shards.ts';
 import { StateChecker } from './states.ts';
 import { StreamChecker } from './streams.ts';
 import { checkWatch, haveWatchesCaughtUp } from './watches.ts';
@@ -326,6 +327,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
       checkWatch(watch, tree, isDrained);
     }
     checkFencing(history, tree, counts);
+    checkShards(history, tree, this.#leaseChecker.expiredAtMs, counts);
     this.streamChecker.check(tree, getEntryEndRevision);
     etcdChecker.finish(this.#deps.getClockBounds());
     return {

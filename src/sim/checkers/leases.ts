@@ -52,6 +52,12 @@ export class LeaseChecker {
     }
   }
 
+  /** Returns infinity if the lease has not expired. */
+  readonly expiredAtMs = (lease: number): number => {
+    const end = this.#endsByLease.get(lease);
+    return end?.isExpiry === true ? end.atMs : Number.POSITIVE_INFINITY;
+  };
+
   /** Runs the checks that need the complete history. */
   check(): void {
     for (const operation of this.#history.operations) this.#checkRemainingTime(operation);

@@ -3,6 +3,8 @@
 import type { Command } from '../../core/tree/index.ts';
 
 export const lockDirectories = ['/turns/a', '/turns/b'] as const;
+export const sharedJob = '/turns/job';
+export const shardCount = 7;
 /** Returns the file that only the holder of this lock may write. */
 export const getGuardedPath = (directory: string): string => `/turned${directory}`;
 

@@ -11,6 +11,7 @@ import { followByWait, runDoozerTasks } from './doozer.ts';
 import { runTasks } from './library.ts';
 import { runLocker } from './locker.ts';
 import { Requester } from './requester.ts';
+import { runSharer } from './sharer.ts';
 import type { Task, WorkloadPlan } from './tasks.ts';
 import { runWatcher } from './watcher.ts';
 
@@ -46,6 +47,9 @@ export async function runWorkload(
     case 'locker':
       await runLocker(workload, client);
       history.recordClientClose(name);
+      return endWorkload(cluster, process);
+    case 'sharer':
+      await runSharer(workload, client);
       return endWorkload(cluster, process);
     case 'follower':
       return followByWait(workload);

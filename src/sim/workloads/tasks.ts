@@ -76,6 +76,7 @@ export type WorkloadKind =
   | 'watcher'
   | 'follower'
   | 'locker'
+  | 'sharer'
   | 'etcdKv'
   | 'etcdLeases'
   | 'etcdWatcher';

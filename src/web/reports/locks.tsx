@@ -31,12 +31,16 @@ const explanations: Record<LockKind, string> = {
   'read-write': 'Readers share the lock, and a writer holds it alone.',
   http: 'A lock that is a single file, as taken over HTTP. It has no queue.',
   etcd: 'A lock or election of the etcd API. The oldest key holds it.',
+  share: 'The workers divide the shards of this job.',
 };
 
 const formatLockName = (path: string): string => formatEtcdKey(path)?.replace(/\/$/, '') ?? path;
 
 export const formatHolder = ({ value, by, path }: LockEntry): string =>
   value || by || baseName(path);
+
+const formatShare = (workers: number, { count, unowned }: NonNullable<LockRow['share']>): string =>
+  `Workers: ${formatNumber(workers)}. Shards: ${formatNumber(count)}. Without an owner: ${unowned}.`;
 
 const renderProgram = ({ path, token }: LockEntry) => <LockProgram key={token} path={path} />;
 
@@ -90,7 +94,8 @@ function release(lock: LockRow, entry: LockEntry): Promise<boolean> {
 }
 
 function renderRelease(lock: LockRow, entry: LockEntry) {
-  if (!canWrite(entry.path)) return null;
+  // A removed worker would join again at once.
+  if (!canWrite(entry.path) || lock.share) return null;
   const text = entry.status === 'holding' ? 'Release' : 'Remove';
   const label = `${text} ${formatLockName(lock.path)}, token ${entry.token}`;
   return renderAction(text, label, () => release(lock, entry));
@@ -138,12 +143,15 @@ export const renderLocks = (context: PageContext, report: ReportOf<'locks'> | nu
       {
         title: 'holder',
         style: 'fill',
-        cell: ({ holder, holders }) => (
-          <>
-            {holders === 0 ? 'none: it waits for a lock below it' : renderHolder(holder)}
-            {holders > 1 && ` and ${formatNumber(holders - 1)} more`}
-          </>
-        ),
+        cell: ({ holder, holders, share }) =>
+          share ? (
+            formatShare(holders, share)
+          ) : (
+            <>
+              {holders === 0 ? 'none: it waits for a lock below it' : renderHolder(holder)}
+              {holders > 1 && ` and ${formatNumber(holders - 1)} more`}
+            </>
+          ),
       },
       { title: 'waiting', style: 'n', cell: ({ waiters }) => formatNumber(waiters) },
       ...entryColumns(context, ({ holder }: LockRow) => holder),
@@ -160,7 +168,11 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
   const lock = report?.lock;
   return [
     renderItemTitle(['locks', 'Locks'], formatLockName(lock?.path ?? context.query.subject)),
-    lock && <p class="summary">{explanations[lock.kind]}</p>,
+    lock && (
+      <p class="summary">
+        {explanations[lock.kind]} {lock.share && formatShare(lock.holders, lock.share)}
+      </p>
+    ),
     renderSearch(context, report?.page, {
       hint: 'Search by holder, waiter or token',
       statuses: ['holding', 'waiting'],
@@ -180,6 +192,7 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
         },
         { title: 'state', cell: ({ status }) => renderStatus(status) },
         lock?.kind === 'read-write' && { title: 'mode', cell: ({ mode }) => mode },
+        lock?.kind === 'share' && { title: 'shards', style: 'fill', cell: ({ shards }) => shards },
         { title: 'requested by', style: 'fill', cell: (entry) => [entry.by, renderProgram(entry)] },
         ...entryColumns(context, (entry: LockEntry) => entry),
         report?.page.rows.some(({ path }) => canWrite(path)) === true && {

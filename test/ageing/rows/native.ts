@@ -148,6 +148,10 @@ export const nativeRows: Record<string, Row> = {
     await leadership.proclaim('second');
     await leadership.resign();
   }),
+  'join and leave a shared job': row('transact', async (client) => {
+    const stop = new AbortController();
+    await client.share('/app/job', 1, () => stop.abort(), { signal: stop.signal });
+  }),
   'take keys': row('keys', (client) =>
     Promise.all(['number', 'short'].map((form) => client.keys(form, { form }).take(100))),
   ),

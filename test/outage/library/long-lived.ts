@@ -162,6 +162,22 @@ export const longLivedRows: Record<string, LibraryRow> = {
     const isLeading = token !== null && token === (await observer.leader(directory))?.token;
     checkNotQuiet(isLeading ? 'resumed' : 'quiet');
   },
+  'Namespace.share': async ({ client, directory, observer }, outage) => {
+    await client.nop();
+    let hasRun = false;
+    let guard = null;
+    const task = async (shard) => {
+      hasRun = true;
+      guard = shard.guard;
+      await waitForAbort(shard.signal);
+      guard = null;
+    };
+    const outcome = await outage.around(() => client.share(directory, 1, task));
+    if (outcome.kind === 'error')
+      return checkEffect(outage.column, toldBy(outcome), hasRun, describeOutcome(outcome));
+    const isOwner = guard !== null && (await observer.transact({ compares: [guard] })).succeeded;
+    checkNotQuiet(isOwner ? 'resumed' : 'quiet');
+  },
   'Client.on Client.off': async ({ client, sleep }, outage) => {
     let last = 'connected';
     for (const name of ['connected', 'disconnected']) client.on(name, () => (last = name));

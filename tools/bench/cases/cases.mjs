@@ -20,6 +20,7 @@ import { putCallsCase } from './put-calls.mjs';
 import { putCostCases } from './put-costs.mjs';
 import { replicaCases } from './replicas.mjs';
 import { servicesCase } from './services.mjs';
+import { shareCases } from './share.mjs';
 import { smallKeyCases } from './small-keys.mjs';
 import { snapshotCase } from './snapshot.mjs';
 import { stalledCases } from './stalled.mjs';
@@ -61,6 +62,7 @@ export const cases = [
   ...largeCases,
   leasesCase,
   ...lockCases,
+  ...shareCases,
   servicesCase,
   ...gatewayCases,
   keysCase,

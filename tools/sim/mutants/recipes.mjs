@@ -118,6 +118,14 @@ export const recipes = [
     ],
   },
   {
+    id: 'shard-without-fence',
+    bug: "a shard's checkpoint is written without the guard of its lock",
+    source: 'Kleppmann 2016',
+    wanted: { shards: true },
+    file: 'src/client/share/run-shard.js',
+    edits: [['{ ...bounds, guard }', '{ ...bounds }']],
+  },
+  {
     id: 'lock-next-is-first',
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',

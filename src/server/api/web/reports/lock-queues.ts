@@ -1,24 +1,27 @@
 // Finds the locks in the tree, through the leases of their holders and waiters.
-import { must, noLease } from '../../../../base/index.ts';
+import { decodeUtf8, must, noLease } from '../../../../base/index.ts';
 import {
   addToQueue,
   blockEnclosingLocks,
   type EntryPlacement,
+  formatShards,
   type LockQueue,
   listQueueGlobs,
   locateEntry,
   locksDirectory,
+  summariseShare,
 } from '../../../../core/locks/index.ts';
 import { compileGlob, etcdPathToKey, isInEtcd, type Path } from '../../../../core/paths/index.ts';
 import {
   type File,
+  isLoaded,
   leaseKey,
   listMatches,
   type Scan,
   scanEach,
 } from '../../../../core/tree/index.ts';
 import { formatClient } from '../../../../protocol/native/index.ts';
-import type { ReportContext } from './context.ts';
+import { type ReportContext, truncateText } from './context.ts';
 import { scanLeases } from './leases.ts';
 import type { LockEntry, LockRow } from './types.ts';
 
@@ -107,8 +110,35 @@ export function toLockEntry(
   };
 }
 
+export function* describeShare(
+  context: ReportContext,
+  queue: StoredQueue,
+): Scan<{ count: number; unowned: string; workers: LockEntry[] }> {
+  yield queue.entries.length;
+  // A preview could be masked or shortened. Only large values are evicted.
+  const { count, unowned, workers } = summariseShare(queue.entries, ({ file }) =>
+    isLoaded(file) ? decodeUtf8(file.body) : '',
+  );
+  return {
+    count,
+    unowned: formatShards(unowned),
+    workers: workers.map(({ entry, name, shards }) => ({
+      ...toLockEntry(context, queue, entry),
+      status: shards.length > 0 ? 'holding' : 'waiting',
+      value: truncateText(name),
+      shards: formatShards(shards),
+    })),
+  };
+}
+
 export function* toLockRow(context: ReportContext, queue: StoredQueue): Scan<LockRow> {
   const { entries, first } = queue;
+  if (first.kind === 'share') {
+    const { count, unowned, workers } = yield* describeShare(context, queue);
+    const holder = workers[0] ?? toLockEntry(context, queue, first);
+    const row = { id: queue.id, path: first.lock, kind: first.kind, holder, waiters: 0 };
+    return { ...row, holders: workers.length, share: { count, unowned } };
+  }
   let holders = 0;
   for (const entry of entries) {
     if (queue.isHeldBy(entry)) holders += 1;

@@ -2,6 +2,7 @@ import type { Scan } from '../../../../core/tree/index.ts';
 import { formatClient } from '../../../../protocol/native/index.ts';
 import type { ReportContext } from './context.ts';
 import {
+  describeShare,
   type StoredEntry,
   type StoredQueue,
   scanLocks,
@@ -44,7 +45,11 @@ export function* reportLock(context: ReportContext, query: ReportQuery): Scan<Re
   const queue = (yield* scanLocks(context)).get(query.subject);
   const pager = new Pager<LockEntry>(query);
   if (queue === undefined) return { name: 'lock', lock: null, page: pager.toPage((row) => row) };
-  for (const entry of queue.entries) {
+  const isShare = queue.first.kind === 'share';
+  for (const row of isShare ? (yield* describeShare(context, queue)).workers : [])
+    if (pager.matchesSearch(() => [row.value, row.by, String(row.token)]))
+      pager.add(toSortKey(row.token), row, row.status);
+  for (const entry of isShare ? [] : queue.entries) {
     if (pager.matchesSearch(() => toSearchTexts(context, entry))) {
       const row = toLockEntry(context, queue, entry);
       // Keys that one etcd transaction created have the same token.

@@ -96,6 +96,8 @@ export type LockEntry = {
   readonly sinceMs: number | null;
   /** `null` if the viewer may not see the lease. */
   readonly lease: number | null;
+  /** For a worker of a shared job, its shards, such as `0-3,7`. */
+  readonly shards?: string;
 };
 
 export type LockKind = EntryKind | 'semaphore';
@@ -108,6 +110,8 @@ export type LockRow = {
   readonly holder: LockEntry;
   readonly holders: number;
   readonly waiters: number;
+  /** For a shared job, whose holders are its workers. */
+  readonly share?: { readonly count: number; readonly unowned: string };
 };
 
 export type LeaseRow = {

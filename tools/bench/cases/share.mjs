@@ -1,0 +1,72 @@
+// Fifty workers share a job. They run in this process, each with its own connection.
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { poll } from '../../lib/rig.mjs';
+import { connectTo } from '../nodes.mjs';
+import { startCluster } from '../systems/start.mjs';
+
+const workerCount = 50;
+/** Longer than the interval between two renewals of the default lease. */
+const quietMs = 4000;
+
+export const shareCases = [64, 1024].map((count) => ({
+  name: `share-${count}`,
+  about: `${workerCount} workers divide ${count} shards; then one joins, and one stops`,
+  systems: ['doozer'],
+  metrics: [
+    { key: 'settleMs', unit: 'ms', target: { most: 2000 } },
+    { key: 'joinMs', unit: 'ms', target: { most: 1000 } },
+    { key: 'stopMs', unit: 'ms', target: { most: 200 } },
+    { key: 'settledWrites', unit: 'x', target: { most: 0 } },
+  ],
+  open: async (stage) => {
+    const cluster = await startCluster(stage);
+    const { addresses } = cluster;
+    const clients = await Promise.all(
+      Array.from({ length: workerCount + 1 }, (_, i) => connectTo(addresses[i % addresses.length])),
+    );
+    let rounds = 0;
+    return {
+      round: () => measure(clients, `/bench/job-${rounds++}`, count),
+      close: () => Promise.all(clients.map((client) => client.close())).then(() => cluster.end()),
+    };
+  },
+}));
+
+async function measure(clients, path, count) {
+  const workers = [];
+  const start = (client) => {
+    const worker = { stop: new AbortController(), running: 0 };
+    const task = async ({ signal }) => {
+      worker.running++;
+      await once(signal, 'abort');
+      worker.running--;
+    };
+    worker.done = client.share(path, count, task, { signal: worker.stop.signal });
+    workers.push(worker);
+  };
+  const isSettled = () => {
+    const shares = workers.map(({ running }) => running);
+    const total = shares.reduce((sum, share) => sum + share);
+    return total === count && Math.max(...shares) - Math.min(...shares) <= 1;
+  };
+  const time = async (change) => {
+    const startMs = performance.now();
+    change();
+    await poll('the job to settle', isSettled, { everyMs: 2 });
+    return performance.now() - startMs;
+  };
+  const settleMs = await time(() => clients.slice(1).forEach(start));
+  const joinMs = await time(() => start(clients[0]));
+  const leaver = workers[0];
+  const stopMs = await time(() => workers.shift().stop.abort());
+  await leaver.done;
+  const from = (await clients[0].revision()) + 1;
+  await sleep(quietMs);
+  let settledWrites = 0;
+  for await (const _ of clients[0].watch(`${path}/**`, { from, to: await clients[0].nop() }))
+    settledWrites++;
+  for (const { stop } of workers) stop.abort();
+  await Promise.all(workers.map(({ done }) => done));
+  return { settleMs, joinMs, stopMs, settledWrites };
+}
