@@ -1,5 +1,6 @@
 // @slow
 // The Locks, Leases and Cluster pages of the web view, in a real browser.
+import { once } from 'node:events';
 import type { Page } from 'playwright-core';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
@@ -28,6 +29,20 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(`[data-label=holder]:has-text(", pid ${process.pid}")`);
     await page.click('.rows th a');
     await page.waitForSelector(`[data-label="requested by"]:has-text(", pid ${process.pid}")`);
+  });
+
+  test('shows a shared job as one entry', async () => {
+    const stop = new AbortController();
+    const task = ({ signal }) => once(signal, 'abort');
+    const options = { name: '<b>w1</b>', lengthMs, signal: stop.signal };
+    const sharing = site.client.share('/jobs/billing', 4, task, options);
+    const page = await site.open('/$locks?search=billing');
+    await page.waitForSelector('[data-label=holder]:has-text("Shards: 4. Without an owner: none")');
+    await page.click('.rows th a');
+    await page.waitForSelector('[data-label=shards]:text-is("0-3")');
+    expect(await page.textContent('.rows bdi')).toBe('<b>w1</b>');
+    stop.abort();
+    await sharing;
   });
 
   test('releases the confirmed holder of a lock, and never its successor', async () => {

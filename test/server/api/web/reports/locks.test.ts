@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { afterEach, expect, test } from 'vitest';
 import type { DaemonOptions } from '../../../../../src/server/daemon/index.ts';
 import { eventually } from '../../../../support/until.ts';
@@ -103,4 +104,20 @@ test('a limited client sees and revokes only its own leases', async () => {
   expect(await client.get('/app/file')).toBe(null);
   expect(await revoke(own.id)).toMatchObject({ status: 409 });
   expect(await revoke(other.lease.id, operator)).toMatchObject({ status: 200 });
+});
+
+test('shows a shared job as one entry, with the shards of each worker', async () => {
+  const { client, read } = await startNode({});
+  const path = '/jobs/api-token';
+  const task = ({ signal }) => once(signal, 'abort');
+  await client.lock(`${path}/.share/2`, { lengthMs });
+  void client.share(path, 4, task, { name: 'w1', lengthMs });
+  await eventually(async () =>
+    expect((await read({ name: 'locks' })).page?.rows).toMatchObject([
+      { path, kind: 'share', holders: 1, share: { count: 4, unowned: '2' } },
+    ]),
+  );
+  expect((await read({ name: 'lock', subject: `${path}/.share` })).page?.rows).toMatchObject([
+    { value: 'w1', status: 'holding', shards: '0-1,3' },
+  ]);
 });
