@@ -5,6 +5,7 @@ import { limits, truncateForMessage } from '../../base/index.ts';
 import { maskSecrets } from '../../core/secrets/index.ts';
 import { originalEnvironment, prepareShellLine } from './environment.ts';
 import { readProcess, sendSignal, terminateRun } from './processes.ts';
+import { reportRealTimeSignals } from './real-time-signals.ts';
 import { trySpawn } from './try-spawn.ts';
 import { supervisorVariables } from './watchdog.ts';
 
@@ -47,6 +48,7 @@ export async function runCheckCommand(
     },
     ({ message }) => finish(`the command could not be started: ${message}`),
   );
+  if (child !== null) reportRealTimeSignals(child);
   const pid = child?.pid;
   if (child === null || pid === undefined) return finished;
 

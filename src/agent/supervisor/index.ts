@@ -29,6 +29,7 @@ export { markFileFd, openMarkFile } from './mark-file.ts';
 export { readLog } from './output/follow-log.ts';
 export { lastLines } from './output/last-lines.ts';
 export { hasProcFileSystem } from './processes.ts';
+export { reportRealTimeSignals } from './real-time-signals.ts';
 export { listRunNames, RunDirectory, stateDirectory } from './run-directory.ts';
 export type { RunPlan } from './supervisor.ts';
 export type { VariableSource } from './variables.ts';

@@ -55,9 +55,8 @@ export async function startChild(
   needsTerminal = false,
 ): Promise<ChildProgram> {
   const [program = '', ...args] = words;
-  const { canOpenTerminal, Descendants, markFileFd, openMarkFile } = await import(
-    '../../agent/supervisor/index.ts'
-  );
+  const { canOpenTerminal, Descendants, markFileFd, openMarkFile, reportRealTimeSignals } =
+    await import('../../agent/supervisor/index.ts');
   const holdId = randomUUID();
   // Append to the inherited value, so that a program under nested locks is found as a descendant of
   // each.
@@ -86,6 +85,7 @@ export async function startChild(
     } finally {
       if (markFile !== null) closeSync(markFile);
     }
+    reportRealTimeSignals(child);
     child.once('error', (error) => failed(toStartError(program, error)));
     const ended = new Promise<number>((resolveEnded) => {
       child.once('exit', (code, signal) => {

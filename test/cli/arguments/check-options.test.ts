@@ -92,6 +92,10 @@ describe('a command check', () => {
     expect(await probe({ check: `cmd:${line}` })).toBe(failure);
   });
 
+  it.runIf(process.platform === 'linux')('fails if a real-time signal kills it', async () => {
+    expect(await probe({ check: 'cmd:kill -40 $$' })).toBe('the command exited with status 168');
+  });
+
   it('reports the last line of output, without control characters or secrets', async () => {
     const failure = await probe({ check: "cmd:printf 'a\\nb\\007c?sk=hush\\n' >&2; exit 3" });
     expect(failure).toBe('the command exited with status 3: b c?sk=***');

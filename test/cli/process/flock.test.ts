@@ -123,10 +123,10 @@ describe.runIf(canCompare).each([
   it.each(['flock', 'lock', 'elect'] as const)(
     'returns its status through %s @slow',
     async (wrapper) => {
-      const script = ['exit 7', 'kill -TERM $$'].map(
+      const script = ['exit 7', 'kill -TERM $$', 'kill -40 $$'].map(
         (end) => `${wrappers[wrapper]} sh -c '${end}'; echo $?`,
       );
-      expect(await runScript(script.join('\n'), hasTerminal)).toBe('7\n143\n');
+      expect(await runScript(script.join('\n'), hasTerminal)).toBe('7\n143\n168\n');
     },
   );
 
