@@ -5,9 +5,10 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
+import { formatShards } from '../../core/locks/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
 import { formatClient, writtenByField } from '../../protocol/native/index.ts';
-import { findLocks } from '../operators/find-locks.ts';
+import { type FoundEntry, findLocks } from '../operators/find-locks.ts';
 import { findPrograms } from '../operators/lock-programs.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
@@ -23,9 +24,17 @@ export const locks: Action = async ({ connect, isJson, printNotice, print, termi
   const programs = isJson || terminal.isOutputTty ? await findPrograms(client, entries) : null;
   const programByPath = programs?.programByPath;
   const rows = [['PATH', 'STATE', 'FOR', 'PROCESS', 'BY', ...(programByPath ? ['PROGRAM'] : [])]];
-  for (const { file, isHeld } of entries) {
+  const jobTables: string[] = [];
+  for (const { file, isHeld, share } of entries) {
     const program = programByPath?.get(file.path);
-    if (isJson) {
+    if (share !== undefined) {
+      const { count, path, unowned } = share;
+      const workers = share.workers.map(({ name, shards }) => ({ name, shards }));
+      if (isJson) await print('', { path, held: true, shards: count, workers, unowned });
+      const summary = `shards: ${count}, workers: ${workers.length}`;
+      rows.push([path, 'shared', '-', summary, '-', ...(programByPath ? ['-'] : [])]);
+      jobTables.push(formatShare(share));
+    } else if (isJson) {
       const value = bytesField('value', file.body);
       await print('', {
         path: file.path,
@@ -41,7 +50,7 @@ export const locks: Action = async ({ connect, isJson, printNotice, print, termi
     printNotice(`doozer: no locks are held below ${directory}${advice}`);
     return status.not;
   }
-  if (!isJson) await print(formatTable(rows), null);
+  if (!isJson) await print([formatTable(rows), ...jobTables].join('\n'), null);
   if (programs?.shortfall) printNotice(`doozer: warning: ${programs.shortfall}`);
   return status.done;
 };
@@ -54,6 +63,14 @@ function parseSelection(name: string): string {
     'ERR_BAD_GLOB',
     `Invalid lock name ${JSON.stringify(truncateForMessage(name))}: give a name such as "deploy", a path or a glob; ${pathSyntaxHint}`,
   );
+}
+
+function formatShare({ path, unowned, workers }: NonNullable<FoundEntry['share']>): string {
+  return formatTable([
+    [`WORKER OF ${path}`, 'SHARDS'],
+    ...workers.map(({ name, shards }) => [sanitiseProgramName(name), formatShards(shards)]),
+    ['(no owner)', formatShards(unowned)],
+  ]);
 }
 
 function toRow({ body, by, path }: WalkedFile, isHeld: boolean): string[] {

@@ -22,6 +22,9 @@ the whole tree. Plain locks named DIR/read and DIR/write cannot be told from a r
 
 If PROGRAM is incomplete, for example because a node does not respond in time, a warning on standard error says why.
 
+A job of the library's "share" is one line. A table of each worker's shards follows the list. With --json, the line has
+"shards": COUNT, "workers": [{"name": NAME, "shards": [ID]}] and "unowned": [ID].
+
 To take a lock from a holder, delete its file: doozer del PATH -1
 
 Exit status 1 if no lock is held.
