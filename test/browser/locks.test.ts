@@ -52,7 +52,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     waiting.catch(() => {});
     const page = await site.open('/$locks?search=deploy');
     await page.waitForSelector(`${row('/lock/deploy')} [data-label=waiting]:text-is("1")`);
-    await page.waitForSelector('.time-left:has-text("min")');
+    await page.waitForSelector('.time-left:text-matches("m[0-9]+s")');
     expect(await page.textContent('[data-label=token]')).toBe(String(first.token));
     await expectAccessible(page);
     await click(page, /^Release \/lock\/deploy/);

@@ -119,7 +119,7 @@ describe.runIf(isLinux).concurrent.each(dataKinds)('a run whose data moves by %s
       await b.running();
       await b.logs('is started');
       expect(b.orders).toEqual(way === 'a start' ? ['first'] : []);
-      expect(/NOT FINAL and \d+ s old/.test(b.log)).toBe(way !== 'a start');
+      expect(/NOT FINAL and \S+ old/.test(b.log)).toBe(way !== 'a start');
     },
   );
 
