@@ -162,8 +162,8 @@ describe('doozer backup', () => {
   });
 
   it.each([
-    ['get :one', 127, 'use: doozer backup get [options] STORE GLOB'],
-    ['fetch :one /x', 127, 'use one of: init, status, list, get, put'],
+    ['get :one', 127, 'use: doozer backup get [options] <store> <glob>'],
+    ['fetch :one /x', 127, 'use init, status, list, get, put'],
     ['get :one config', 2, 'invalid path or glob "config"'],
     ['get --at 2026-02-30 :one /x', 2, 'expected a revision or a valid time'],
     ['get --at 2999-01-01 :one /x', 2, 'is in the future'],

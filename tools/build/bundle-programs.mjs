@@ -7,11 +7,19 @@ import { top } from '../lib/files.mjs';
 import { packageFiles } from './bundle-packages.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
-const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];
+const includedPackages = ['commander', 'ws', 'msgpackr', 'pino', 'prom-client'];
 /** Included, but evaluated on first use, because commands import other parts of `io/system`. */
 const loggerPackage = 'pino';
 /** Included packages require these at once, but doozer rarely or never uses what needs them. */
-const deferredForPackages = ['https', 'tls', 'zlib', 'querystring', 'worker_threads', 'v8'];
+const deferredForPackages = [
+  'child_process',
+  'https',
+  'tls',
+  'zlib',
+  'querystring',
+  'worker_threads',
+  'v8',
+];
 /** Native addons that ws uses if they are installed. */
 const optionalAddons = ['bufferutil', 'utf-8-validate'];
 

@@ -21,7 +21,7 @@ import { hideSecrets, nameProcess, setCommandLine } from '../process/process-nam
 import { noSignals } from '../process/signals.ts';
 import { processTerminal, type Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
-import { commandUsageError } from './command.ts';
+import { commandUsageError, type DoozerdAction } from './command.ts';
 import { loadSettings } from './load-settings.ts';
 import { reportEtcdVariables, reportMistakes, requireDataDirectory } from './mistakes.ts';
 import { settingSpecs, variableName } from './names.ts';
@@ -124,12 +124,14 @@ async function dispatch(
   run: RunNode,
 ): Promise<number> {
   let exit = 0;
-  const program = createDoozerdProgram(
-    (load) =>
-      async function () {
-        exit = await (await load())({ ...line, options: this.opts() as never, terminal });
-      },
-  ).action(() => startNode(line, terminal, run));
+  const program = createDoozerdProgram().action(() => startNode(line, terminal, run));
+  const act = <Options>(name: string, load: () => Promise<DoozerdAction<Options>>) =>
+    findSubcommand(program, name)?.action(async (_directory: string, options: Options) => {
+      exit = await (await load())({ ...line, options, terminal });
+    });
+  act('check', async () => (await import('./doozerd-data-directory.ts')).runCheck);
+  act('new-epoch', async () => (await import('./doozerd-data-directory.ts')).runNewEpoch);
+  act('restore', async () => (await import('./restore.ts')).runRestore);
   const subcommand = findSubcommand(program, argv[0] ?? '');
   const line: CommandLine = readOptions(
     subcommand ?? program,

@@ -2,7 +2,6 @@
 import { Command, Option } from 'commander';
 import { type Dialect, helpOption } from '../arguments/command-line.ts';
 import { helpLayout } from '../arguments/help.ts';
-import type { DoozerdAction } from './command.ts';
 import { type SettingSpec, settingSpecs, variableName } from './names.ts';
 
 export const doozerdExamples = `  doozerd
@@ -95,12 +94,8 @@ function addNodeOptions(program: Command): void {
   }
 }
 
-type Act = <Options>(
-  load: () => Promise<DoozerdAction<Options>>,
-) => (this: Command) => Promise<void>;
-
-/** The caller adds the action that runs a node. Without `act`, the commands run nothing. */
-export function createDoozerdProgram(act: Act = () => async () => {}): Command {
+/** The caller adds the actions, so that the completion of `doozer` does not include the server. */
+export function createDoozerdProgram(): Command {
   const program = new Command('doozerd')
     .usage('[options]')
     .description('Runs one node of a doozer cluster.')
@@ -111,7 +106,6 @@ export function createDoozerdProgram(act: Act = () => async () => {}): Command {
     .addHelpText('after', `\nExamples:\n${doozerdExamples}\n${doozerdNotes.trimEnd()}`)
     .commandsGroup('Commands for a data directory that no node is running on:');
   addNodeOptions(program);
-  const load = () => import('./doozerd-data-directory.ts');
 
   locating(
     program
@@ -121,7 +115,7 @@ export function createDoozerdProgram(act: Act = () => async () => {}): Command {
       .description(`Reports the contents of a data directory and any damage, without changing it.
 Exit status 0: intact. 1: damaged but usable. 2: unusable.`)
       .option('--json', 'print JSON'),
-  ).action(act(async () => (await load()).runCheck));
+  );
 
   recovering(
     program
@@ -146,7 +140,7 @@ for the real cluster, or --copy for a copy.`)
         'with --force, fail unless the backup still has this epoch or a later one',
       )
       .option('--copy', 'start an independent cluster with a new id, without using the backup'),
-  ).action(act(async () => (await load()).runNewEpoch));
+  );
 
   recovering(
     program
@@ -167,7 +161,7 @@ a lost cluster.`)
         'with --replace, proceed even if the original cluster appears to be running',
       )
       .option('-l, --listen <addr>', 'the address that the node will listen on'),
-  ).action(act(async () => (await import('./restore.ts')).runRestore));
+  );
   return program;
 }
 

@@ -60,7 +60,7 @@ test('the check covers every package that the bundle of doozerd can load after t
   const optional = ['bufferutil', 'koffi', 'utf-8-validate'];
   const usedBeforeStart = [
     ...['@peculiar/asn1-schema', '@peculiar/asn1-x509'],
-    ...['chrono-node/en', 'commander', 'jsonc-parser', 'yaml'],
+    ...['chrono-node/en', 'jsonc-parser', 'yaml'],
   ];
   // The client's `config` loads this, and no node calls that.
   const unused = ['smol-toml'];
