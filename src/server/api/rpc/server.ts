@@ -33,6 +33,7 @@ import { Authenticator, type AuthResult, type PendingAuth } from './auth/authent
 import { NodeAdmission, type NodeAdmissionDeps, type PossibleNode } from './auth/node-admission.ts';
 import { PermissionWatcher } from './auth/permission-watcher.ts';
 import type { ClientPermissions } from './auth/permissions.ts';
+import { explainWrongSecret } from './auth/wrong-secret.ts';
 import {
   ClientConnection,
   type ClientConnectionDeps,
@@ -349,7 +350,7 @@ export class Server {
     // As in the legacy protocol, a client without a secret gets anonymous access, which always
     // includes REV and SELF.
     if (result.kind === 'rejected' && hello.secret !== '') {
-      const detail = "permission denied: the secret is not this cluster's";
+      const detail = `permission denied: ${explainWrongSecret(hello.secret)}`;
       return rejectHandshake('ERR_ACCESS_DENIED', detail, result.delayMs);
     }
     if (result.kind === 'unverifiable')

@@ -165,7 +165,6 @@ class AccountPermissions implements ClientPermissions {
   readonly #created: number | undefined;
   #lastParsedAccountFile: File | undefined;
   #scope: Scope = emptyScope;
-  #lastSeenAddress = '';
   /** True if the account has a newer secret. */
   #isOldSecret = false;
   #nextSeenRecordAtMs = Number.NEGATIVE_INFINITY;
@@ -211,8 +210,7 @@ class AccountPermissions implements ClientPermissions {
       this.account.disconnectRemoved();
   };
 
-  readonly recordSeen = (address = this.#lastSeenAddress): void => {
-    this.#lastSeenAddress = address;
+  readonly recordSeen = (address: string): void => {
     this.scope();
     const { clock, node, wallMs } = this.#deps;
     const nowMs = clock.now();

@@ -17,7 +17,8 @@ type PermissionsListener = (error: ClusterError | null) => void;
 type ListenerGroup = {
   scopeAtLastCheck: Scope | null;
   wasRefusedAtLastCheck: boolean;
-  readonly listeners: Set<PermissionsListener>;
+  /** The address of each listener's connection, oldest first. */
+  readonly listeners: Map<PermissionsListener, string>;
 };
 
 /**
@@ -49,7 +50,7 @@ export class PermissionWatcher {
       return permissions.oldSecretUsers.trackConnection(address, program);
     permissions.recordSeen?.(address);
     const { listeners } = this.#groups.get(permissions) ?? this.#addGroup(permissions);
-    listeners.add(listener);
+    listeners.set(listener, address);
     return () => {
       if (!listeners.delete(listener) || listeners.size > 0) return;
       this.#groups.delete(permissions);
@@ -64,7 +65,7 @@ export class PermissionWatcher {
     const group: ListenerGroup = {
       scopeAtLastCheck: permissions.scope(),
       wasRefusedAtLastCheck: permissions.getAccessError() !== null,
-      listeners: new Set(),
+      listeners: new Map(),
     };
     this.#groups.set(permissions, group);
     if (permissions.needsPolling) {
@@ -78,9 +79,10 @@ export class PermissionWatcher {
     this.#pollTimer = this.#deps.clock.after(limits.accessCheckMs, this.#poll);
     for (const [permissions, group] of [...this.#polledGroups]) {
       if (this.#notifyIfChanged(permissions, group)) continue;
+      const [oldestAddress = ''] = group.listeners.values();
       // The previous check ended the waits, so their clients have had time to read the reason.
       if (group.wasRefusedAtLastCheck) this.#runGuarded(() => permissions.disconnectIfRemoved?.());
-      else permissions.recordSeen?.();
+      else permissions.recordSeen?.(oldestAddress);
     }
   };
 
@@ -92,7 +94,7 @@ export class PermissionWatcher {
     const reason = error ?? (isDemoted ? permissionDenied('the root role') : null);
     group.wasRefusedAtLastCheck = isRefused;
     group.scopeAtLastCheck = scope;
-    for (const listener of [...group.listeners]) this.#runGuarded(() => listener(reason));
+    for (const listener of [...group.listeners.keys()]) this.#runGuarded(() => listener(reason));
     return true;
   }
 

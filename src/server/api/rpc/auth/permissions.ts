@@ -25,11 +25,8 @@ export type ClientPermissions = {
    * valid.
    */
   readonly getAccessError: () => ClusterError | null;
-  /**
-   * Records that a client is connected from `address`, which defaults to the last one. Absent if
-   * this is not tracked.
-   */
-  readonly recordSeen?: (address?: string) => void;
+  /** Records that a client is connected from `address`. Absent if this is not tracked. */
+  readonly recordSeen?: (address: string) => void;
   /** Present only for an old secret during a rotation. Tracks the clients that still use it. */
   readonly oldSecretUsers?: OldSecretUsers;
   /** The stored hash of the secret, if it belongs to an account. */
