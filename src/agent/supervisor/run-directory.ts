@@ -18,15 +18,20 @@ import { createDirectories, writeFully } from '../../io/directories/index.ts';
 import { StateWriter } from './state-writer.ts';
 
 /**
- * Returns this user's directory for persistent, machine-local state.
+ * Returns this user's directory for persistent, machine-local state, or `null` if the user has no home directory.
  *
  * @see https://specifications.freedesktop.org/basedir-spec/latest/
  */
-export function stateDirectory(env: Readonly<Record<string, string | undefined>>): string {
+export function stateDirectory(env: Readonly<Record<string, string | undefined>>): string | null {
   const given = env['XDG_STATE_HOME'];
   // The specification requires ignoring a relative path.
-  const home = given?.startsWith('/') ? given : join(homedir(), '.local', 'state');
-  return join(home, 'doozer');
+  if (given?.startsWith('/')) return join(given, 'doozer');
+  try {
+    const home = homedir();
+    return home === '' ? null : join(home, '.local', 'state', 'doozer');
+  } catch {
+    return null;
+  }
 }
 
 /** Each file is preallocated to this size. */

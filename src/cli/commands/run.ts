@@ -52,7 +52,12 @@ import type { Action, CommandContext } from '../subcommand.ts';
 export const run: Action<RunOptions> = async (context, [name, ...words]) => {
   const { options } = context;
   const runs = await import('../../agent/supervisor/index.ts');
-  const state = resolve(options.state ?? runs.stateDirectory(context.terminal.env));
+  const given = options.state ?? runs.stateDirectory(context.terminal.env);
+  if (given === null)
+    throw new CliError(
+      'Error: this user has no home directory for the state of runs; name a directory with --state',
+    );
+  const state = resolve(given);
   const action = parseRunAction(options);
   const signal = parseSignal(options);
   if (name === undefined && action === 'look') return list(context, state);
