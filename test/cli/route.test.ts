@@ -1,4 +1,5 @@
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { limits } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
@@ -106,4 +107,15 @@ it.each([
   cluster.set(`/service/web/${file}`, body);
   for (const line of ['shop.example web', ''])
     expect(await run(line)).toMatchObject({ status: 0, errors: expect.stringContaining(reason) });
+});
+
+it('refuses a new host at the limit, and still changes the others', async () => {
+  const spy = vi.spyOn(limits, 'routeHostsMax', 'get').mockReturnValue(2);
+  onTestFinished(() => spy.mockRestore());
+  for (const host of ['a', 'b']) expect((await run(`${host}.example web`)).status).toBe(0);
+  expect(await run('c.example web')).toMatchObject({
+    status: 2,
+    errors: expect.stringContaining('at most 2 hosts'),
+  });
+  expect((await run('a.example/api web')).status).toBe(0);
 });

@@ -152,6 +152,7 @@ async function updateRoute(
     if (to === null) routes.delete(prefix);
     else routes.set(prefix, to);
     if (to === null && before === undefined) return before;
+    if (file === null) await checkHostCount(client);
     const body = utf8(formatRoutes(routes));
     if (body.length > limits.routeFileBytesMax) {
       throw new CliError(
@@ -168,6 +169,18 @@ async function updateRoute(
       if (!isChanged || tries === attemptsMax) throw error;
     }
   }
+}
+
+async function checkHostCount(client: Client): Promise<void> {
+  const directory = await client.stat(routesDirectory).catch((error: unknown) => {
+    // An account may be allowed to write only its own hosts.
+    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
+    throw error;
+  });
+  if (directory?.kind !== 'directory' || directory.count < limits.routeHostsMax) return;
+  throw new CliError(
+    `Error: gateways serve at most ${limits.routeHostsMax} hosts, and that many have routes; remove one first, or use a wildcard such as *.shop.example`,
+  );
 }
 
 function parseRoutesOrThrow(path: string, body: Uint8Array): HostRoutes {

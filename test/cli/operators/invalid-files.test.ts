@@ -91,6 +91,6 @@ it('reports more hosts than a gateway loads, even if every route file is valid',
     await client.close();
   }
   expect(await invalidFiles()).toEqual([]);
-  await run('route extra.example web');
+  await run('set /route/extra.example -1', { input: '{"/":"web"}' });
   expect(await invalidFiles()).toEqual(['/route']);
 });
