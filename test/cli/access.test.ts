@@ -89,7 +89,7 @@ describe('doozer access add', () => {
     [
       'show',
       127,
-      'unknown command "show"; use list, add, change, remove, renew, drop-old, limit, evict, ca',
+      'unknown command "show"; use list, add, change, remove, renew, drop-old, limit, evict, uri, ca',
     ],
   ])('rejects "%s" and explains the fix', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({

@@ -1,11 +1,14 @@
-// `doozer access --uri` and `doozer access ca`: what an application needs to reach and verify the cluster.
+// `doozer access --uri`, `uri` and `ca`: what an application needs to reach and verify the cluster.
 import { isIP } from 'node:net';
 import { formatByteSize, limits } from '../../base/index.ts';
 import { formatUri, parseUri } from '../../client/discovery/index.ts';
+import { accessDirectory } from '../../core/paths/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
-import { CliError } from '../output/cli-error.ts';
+import { nameInSecret } from '../../protocol/index.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import type { Json } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { parseClientName } from './arguments.ts';
 import type { AccessContext } from './options.ts';
 
 type SecretPrinter = (result: { readonly secret: string } & Record<string, Json>) => Promise<void>;
@@ -35,6 +38,32 @@ export const describeSecretUse = ({ options }: AccessContext): string =>
   options.uri
     ? 'the URI contains the secret and will not be shown again; clients take it from DOOZER_URI'
     : 'the secret will not be shown again; clients pass it as sk= in the URI';
+
+/** Prints an account's URI with the current voters. The cluster has only a hash of the secret. */
+export async function printUri(
+  context: CommandContext,
+  [text = '']: readonly string[],
+): Promise<void> {
+  const name = parseClientName(text);
+  const uri = parseUri(context.uri);
+  const own =
+    (await context.connectOptions()).secret ?? (uri.kind === 'uri' ? uri.secret : null) ?? '';
+  const secret = nameInSecret(own) === name ? own : undefined;
+  const client = await context.connect();
+  if (secret === undefined && (await client.stat(`${accessDirectory}/${name}`)) === null)
+    throw new CliError(
+      `Error: there is no account ${name}; "doozer access" lists them`,
+      status.not,
+    );
+  const files = await getTlsFiles(context);
+  const tls = files && (await inlineAuthorities(files));
+  const result = formatUri(await listAddresses(context), tls, secret);
+  await context.print(`${result}\n`, { name, uri: result });
+  if (secret === undefined)
+    context.printNotice(
+      `the cluster does not store the secret of ${name}; append "&sk=SECRET" from its current URI, or run this command with that URI`,
+    );
+}
 
 /** Prints the CAs that this command trusts. It never queries a node, whose response they must verify. */
 export async function printAuthorities(context: CommandContext): Promise<void> {

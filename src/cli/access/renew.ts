@@ -1,7 +1,7 @@
 // Rotates a client's secret without downtime: both secrets are valid until every process uses the
 // new one.
 import { createHash, randomBytes } from 'node:crypto';
-import { limits } from '../../base/index.ts';
+import { ClusterError, escapeControls, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { accessDirectory, seenDirectory } from '../../core/paths/index.ts';
 import {
@@ -90,8 +90,13 @@ export async function dropOldSecrets(
   }
   const inUse = lastSeen && describeOldSecretUse(lastSeen);
   if (inUse !== null && !context.isForced) {
+    const holders = await describeConnections(context, name);
+    const use =
+      holders === null
+        ? `was used ${inUse}; give that client`
+        : `was used too recently, and may still be in use by ${holders}; give each of them`;
     throw new CliError(
-      `Error: the old secret of ${name} was used ${inUse}; give that client the new one first, or use --force to revoke it anyway`,
+      `Error: the old secret of ${name} ${use} the new one first, or use --force to revoke it anyway`,
       status.mismatch,
     );
   }
@@ -110,6 +115,32 @@ function describeOldSecretUse({ at, old }: LastSeen): string | null {
   if (!isLast && agoMs >= limits.lastSeenUpdateMs) return null;
   const since = isLast ? ', and the new one has not been used since' : '';
   return `${formatElapsed(agoMs)} ago from ${old.address}${since}`;
+}
+
+const connectionsShownMax = 5;
+
+/**
+ * Describes the account's open connections, oldest first, or returns `null` if none is known. The last
+ * recorded use may be that of a command that has exited since.
+ */
+async function describeConnections(context: CommandContext, name: string): Promise<string | null> {
+  const { runOnAllNodes } = await import('../operators/connections.ts');
+  const { results } = await runOnAllNodes(context, ({ admin }) => admin.connections()).catch(
+    (error: unknown) => {
+      if (error instanceof ClusterError || error instanceof CliError) return { results: [] };
+      throw error;
+    },
+  );
+  const open = results.filter((one) => one.name === name).sort((a, b) => b.openMs - a.openMs);
+  const shown = open
+    .slice(0, connectionsShownMax)
+    .map(
+      ({ address, openMs, program }) =>
+        `${escapeControls(program) || 'a client'} at ${address} (connected for ${formatElapsed(openMs)})`,
+    );
+  if (open.length > shown.length)
+    shown.push(`${open.length - shown.length} more ("doozer clients")`);
+  return shown.join(', ') || null;
 }
 
 type StoredClient = {

@@ -16,7 +16,7 @@ export function addAccessCommand(program: Command, act: Act): void {
     .summary('manage accounts, with their secrets and permissions')
     .helpCommand(false)
     .description(
-      'Manages the accounts, or without a command lists them. All commands but ca need the read-write secret.',
+      'Manages the accounts, or without a command lists them. All commands but ca and uri need the read-write secret.',
     );
 
   access
@@ -102,6 +102,14 @@ lose their locks, although they may not notice at once.
 Exit status 1 if the name is unknown, also to the retained history. With --json: {"name", "connections", "leases",
 "sessions"}.`)
     .action(act(async () => (await import('../access/evict.ts')).evictAccount, traits));
+
+  access
+    .command('uri <account>')
+    .summary("print an account's URI again")
+    .description(`Prints a URI with the current voters and the CA's certificate, and changes nothing. It has the account's secret only if the
+command connects with that secret, because the cluster stores just a hash. With --json: {"name", "uri"}.`)
+    .addHelpText('after', formatExamples(['doozer access uri shop --address "$OLD_SHOP_URI"']))
+    .action(act(async () => (await import('../access/client-uri.ts')).printUri, traits));
 
   access
     .command('ca')

@@ -251,6 +251,7 @@ test('records the use of an old secret immediately, and then at most every minut
     new NativeConversation({ ...nodeSecrets, node, clock, host, secret, address });
   const longLived = open('app.one', 'a');
   expect(seen()).toEqual({ at: '2026-12-23T14:05:07Z', address: 'a' });
+  open('app.one', 'exited').session.close();
   node.set('/ctl/access/app', accessFile({ read: ['/**'] }, 'app.one', 'app.two'));
   clock.pass(2 * limits.accessCheckMs);
   const old = { at: '2026-12-23T14:05:08Z', address: 'a' };
