@@ -314,8 +314,19 @@ function getMemberResponse(
   return { kind: 'none', reason: `${answer.health.nodeId} responds at that address` };
 }
 
+/** A spare that still catches up this long after its start needs attention. */
+const spareStartMsMax = 600_000;
+const startupAlarms: readonly string[] = ['catching-up', 'etcd-starting'];
+
+/** The cluster does not depend on a spare, so adding or restarting one is routine. */
+const isStartingSpare = ({ part, uptimeMs }: MemberStatus): boolean =>
+  (part === 'spare' || part === 'parked') && uptimeMs !== null && uptimeMs < spareStartMsMax;
+
 /** Returns a member's alarms, without those that the evaluation of the cluster already explains. */
-function listOwnAlarms({ alarms }: MemberStatus, hasLeader: boolean): readonly Alarm[] {
+function listOwnAlarms(member: MemberStatus, hasLeader: boolean): readonly Alarm[] {
+  const alarms = member.alarms.filter(
+    ({ name }) => !(isStartingSpare(member) && startupAlarms.includes(name)),
+  );
   const explained: readonly string[] = hasLeader
     ? clusterAlarmNames.filter((name) => name !== 'no-leader')
     : clusterAlarmNames;
@@ -505,7 +516,10 @@ function summaryReasons(
     (one) => hasLeader && one.reason === null && one.part === 'voter' && isUnresponsive(one, view),
   );
   const other = members.filter(
-    ({ reason, state }) => reason === null && lifecycleStates.includes(state),
+    (one) =>
+      one.reason === null &&
+      lifecycleStates.includes(one.state) &&
+      !(one.state === 'joining' && isStartingSpare(one)),
   );
   const own = members
     .map((one) => ({ node: one.node, names: listOwnAlarms(one, hasLeader) }))

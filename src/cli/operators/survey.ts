@@ -36,8 +36,8 @@ export type ClockOffset = { readonly aheadMs: number; readonly uncertaintyMs: nu
 /** The responses of all known nodes, by address. */
 export type ClusterSurvey = {
   /**
-   * The most up-to-date response: the leader's, or that of the member with the highest commit
-   * index.
+   * The most up-to-date response: the leader's, or that of the member with the longest log in the
+   * latest term.
    */
   readonly freshestHealth: Health;
   readonly responsesByAddress: ReadonlyMap<string, NodeResponse>;
@@ -230,10 +230,15 @@ const shortReason = ({ message }: ClusterError, address: string): string =>
     .replace(`${address} refused this client: `, '')
     .replace('Cannot get the node health: ', '');
 
+const getLastIndex = ({ commitIndex, members, nodeId }: Health): number =>
+  Math.max(commitIndex, members.find(({ id }) => id === nodeId)?.matchedIndex ?? 0);
+
 function mostUpToDate(healths: readonly Health[], first: Health): Health {
   const better = (a: Health, b: Health): Health => {
     if (a.term !== b.term) return a.term > b.term ? a : b;
     if ((a.role === 'leader') !== (b.role === 'leader')) return a.role === 'leader' ? a : b;
+    // A node that was removed while it was down still lists itself. A longer log has the newer members.
+    if (getLastIndex(a) !== getLastIndex(b)) return getLastIndex(a) > getLastIndex(b) ? a : b;
     return a.commitIndex >= b.commitIndex ? a : b;
   };
   const leading = healths.filter(({ role }) => role === 'leader');

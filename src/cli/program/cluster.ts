@@ -177,7 +177,7 @@ With --json, each line is {"path", "files", "filesMax", "bytes", "bytesMax"}, wh
     .summary('turn a spare into a voter')
     .description(`Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just
 started, the command also waits for it to join. Without <slot>, it uses an empty slot, or creates one and so adds a voter.
-If a voter holds <slot>, the spare replaces it, and the former voter becomes a parked spare.
+<slot> may also be the id or address of a voter. The spare then replaces that voter, which becomes a parked spare.
 
 The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. --force skips these
 checks.
@@ -186,7 +186,13 @@ ${nodeHelp}
 With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`)
     .addOption(memberTimeoutOption)
     .addOption(forceOption)
-    .addHelpText('after', formatExamples(['doozer promote 10.0.0.4:8046']))
+    .addHelpText(
+      'after',
+      formatExamples([
+        'doozer promote 10.0.0.4:8046',
+        'doozer promote 10.0.0.4:8046 10.0.0.3:8046',
+      ]),
+    )
     .action(
       act(async () => (await import('../commands/cluster/promote.ts')).promote, {
         isForOperators: true,
@@ -198,7 +204,7 @@ With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or
     .summary('turn a voter into a spare')
     .description(`Deletes the voter's slot, which reduces the number of voters by one, and waits until it is a spare. It remains a
 member but is "parked": it votes again only if you promote it. To replace it with another node, use
-"doozer promote OTHER SLOT" instead. A leader transfers its leadership first.
+"doozer promote OTHER NODE" instead. A leader transfers its leadership first.
 
 The command is rejected if too few of the remaining voters respond. --force skips this check, but the cluster may still
 reject the change.

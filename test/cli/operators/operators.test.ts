@@ -36,6 +36,23 @@ describe('cluster status', () => {
     expect(summariseCluster(before)).toMatchObject({ verdict: 'healthy', upgradeWaits: false });
   });
 
+  test('is healthy while a new spare catches up, but not for ever', () => {
+    const members = [...three, member(idD, 3, { part: 'spare', slot: null })];
+    const alarms = [{ name: 'catching-up', cause: 'it has not caught up', next: 'wait' }];
+    const summarise = (changes: Partial<Health>) =>
+      summariseCluster(
+        createSurvey(
+          health(0, { members }),
+          health(1),
+          health(2),
+          health(3, { nodeId: idD, alarms, ...changes }),
+        ),
+      );
+    for (const life of ['joining', 'ready'] as const)
+      expect(summarise({ life })).toMatchObject({ verdict: 'healthy', problems: [] });
+    expect(summarise({ uptimeMs: 3_600_000 }).why).toEqual([`${idD} has catching-up`]);
+  });
+
   test('lists each replica below its source', () => {
     const reader = (address: string, index: number) => ({ address, index: logIndex(index) });
     const alarm = { name: 'no-leader', cause: 'it finds no source', next: 'start it with --join' };

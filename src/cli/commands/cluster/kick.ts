@@ -12,6 +12,7 @@ import {
   transferAndWait,
   waitUntil,
 } from '../../operators/members.ts';
+import { warnAboutStaleAddresses } from '../../operators/stale-addresses.ts';
 import { CliError } from '../../output/cli-error.ts';
 import type { Action, CommandContext } from '../../subcommand.ts';
 
@@ -42,6 +43,7 @@ export const kick: Action = async (context, [text = '']) => {
     const addresses = spares.map((spare) => spare.address).join(' or ');
     context.printNotice(`The spare at ${addresses} is ready to take the slot.`);
   }
+  await warnAboutStaleAddresses(context, { before, after }, address);
   if (isResponsive(target, before)) {
     context.printNotice(
       'If its process is still running, it will rejoin as a spare under a new id. Stop it, then kick that id.',

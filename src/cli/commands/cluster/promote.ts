@@ -12,18 +12,20 @@ import {
   slotsDirectory,
   waitUntil,
 } from '../../operators/members.ts';
+import { warnAboutStaleAddresses } from '../../operators/stale-addresses.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import type { Action, CommandContext } from '../../subcommand.ts';
 
-export const promote: Action = async (context, [text = '', requestedSlot = null]) => {
-  if (requestedSlot !== null) checkSlot(requestedSlot);
-  const { before, target } = await retryWithLeaderView(
+export const promote: Action = async (context, [text = '', place = null]) => {
+  if (place !== null && !isAddress(place)) checkSlot(place);
+  const { before, requestedSlot, target } = await retryWithLeaderView(
     context,
     `${text} to join the cluster`,
     (health) => {
       const found = findMember(text, health, (member) => isResponsive(member, health));
-      checkMayVote(context, found, health, requestedSlot);
-      return { before: health, target: found };
+      const slot = place === null ? null : findSlot(place, health);
+      checkMayVote(context, found, health, slot);
+      return { before: health, requestedSlot: slot, target: found };
     },
   );
   const client = await context.connect();
@@ -53,7 +55,28 @@ export const promote: Action = async (context, [text = '', requestedSlot = null]
     slot,
     instead: former?.id ?? null,
   });
+  await warnAboutStaleAddresses(context, { before, after });
 };
+
+const isAddress = (text: string): boolean => /[.:]/.test(text) && !text.startsWith('-');
+
+/** A shorter word is the name of a new slot, even if an id starts with it. */
+const idPrefixLengthMin = 4;
+
+/** Returns the slot that `place` names, or that of the voter whose address or id it is. */
+function findSlot(place: string, view: Health): string {
+  const { emptySlots, members } = view;
+  if (emptySlots.includes(place) || members.some(({ slot }) => slot === place)) return place;
+  const isId =
+    /^[A-Z2-7]{16}$/.test(place) ||
+    (place.length >= idPrefixLengthMin &&
+      members.some(({ id }) => id.startsWith(place.toUpperCase())));
+  const isHost = members.some(({ address }) => address.startsWith(`${place}:`));
+  if (!isId && !isHost && !isAddress(place)) return place;
+  const { address, id, slot } = findMember(place, view, (member) => member.slot !== null);
+  if (slot !== null) return slot;
+  throw new CliError(`Error: ${id} at ${address} has no slot; name the voter to replace`);
+}
 
 function checkSlot(name: string): void {
   if (name.startsWith('-')) {

@@ -13,11 +13,12 @@ import { formatOldSecret, oldSecretsOfClients } from '../../operators/old-secret
 import { formatOpenAccess } from '../../operators/open-access.ts';
 import { formatOptionalSecurity } from '../../operators/optional-security.ts';
 import type { ReplicaStatus } from '../../operators/replicas.ts';
-import { surveyCluster } from '../../operators/survey.ts';
+import { findStaleAddresses, listGivenAddresses } from '../../operators/stale-addresses.ts';
+import { type ClusterSurvey, surveyCluster } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import { addWaitingRuns } from '../../operators/waiting-runs.ts';
 import { formatTitledRows, wrapText } from '../../operators/wrap-text.ts';
-import type { Action } from '../../subcommand.ts';
+import type { Action, CommandContext } from '../../subcommand.ts';
 
 const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
   ClusterVerdict,
@@ -28,7 +29,7 @@ type StatusOptions = { readonly all?: boolean };
 
 export const clusterStatus: Action<StatusOptions> = async (context) => {
   const surveyed = await addRecordedReplicas(context, await surveyCluster(context));
-  const nodes = summariseCluster(surveyed);
+  const nodes = addStaleAddresses(context, surveyed, summariseCluster(surveyed));
   // Files cannot be read without a leader.
   const canRead = nodes.writes && surveyed.isConnectedToOtherCluster !== true;
   const found = canRead
@@ -39,6 +40,18 @@ export const clusterStatus: Action<StatusOptions> = async (context) => {
   await context.print(formatStatus(found, showsDirectories), found);
   return exitStatuses[found.verdict];
 };
+
+/** The URI is not part of the cluster, so it does not affect the verdict. */
+function addStaleAddresses(
+  context: CommandContext,
+  { freshestHealth, responsesByAddress }: ClusterSurvey,
+  nodes: ClusterStatus,
+): ClusterStatus {
+  const replicas = [...nodes.replicas, ...nodes.missingReplicas].map(({ address }) => address);
+  const given = listGivenAddresses(context).filter((address) => !replicas.includes(address));
+  const problem = nodes.leader && findStaleAddresses(given, freshestHealth, responsesByAddress);
+  return problem ? { ...nodes, problems: [...nodes.problems, problem] } : nodes;
+}
 
 function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
   const { clients, invalidCount: count, problems } = files;
