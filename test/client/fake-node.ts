@@ -307,6 +307,8 @@ export class FakeSession {
       case 'history': {
         // The events are only available to watches.
         const [after, through] = [cluster.oldest - 1, cluster.revision];
+        if (request.unit === 'revision' && request.after < after)
+          return errorReply({ tag, code: 'ERR_COMPACTED' });
         const reader = { name: '', address: '' };
         return { kind: 'history', tag, after, through, changes: [], completeAfter: after, reader };
       }

@@ -1,17 +1,21 @@
-// `history --at`: reconstructs past files from the changes since then, so it reaches back as far as
-// the change history.
+// `history --at`: reconstructs past files from the changes since then, or else reads the backup.
 
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
 import { type PastPoint, parsePoint, rejectAmbiguousRevision } from '../backup/restore-point.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
+import {
+  type PastFile,
+  type PastState,
+  readStateAcrossGaps,
+  readStateFromBackup,
+  sortFiles,
+} from '../files/older-states.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import { findOldestRevision, findRevisionAtTime, readHistory } from '../retained-history.ts';
-import type { CommandContext } from '../subcommand.ts';
-
-/** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
-type PastFile = { readonly body: Uint8Array; readonly lease: number };
+import type { BackupContext } from '../undo/from-backup.ts';
+import { withLongestHistory } from '../undo/members.ts';
 
 type RevisionRange = { readonly from: number; readonly to: number };
 
@@ -20,13 +24,13 @@ type RevisionRange = { readonly from: number; readonly to: number };
  * for `backup put`.
  */
 export async function printPastFiles(
-  context: CommandContext,
+  context: BackupContext,
   path: string,
   when: string,
 ): Promise<number> {
   const { isJson, printNotice, terminal } = context;
   const point = parseHistoryPoint(path, when, printNotice);
-  const { files, revision } = await readPastFiles(await context.connect(), path, point);
+  const { files, revision } = await findPastState(context, path, point);
   const isGlob = /[*?]/.test(path);
   for (const [at, { body, lease }] of files) {
     if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
@@ -36,6 +40,38 @@ export async function printPastFiles(
   printNotice(`doozer: ${path} did not exist at revision ${revision}`);
   await warnIfEtcdKey(context, path);
   return status.not;
+}
+
+/** Tries the sources in the order of `doozer undo`. @throws ERR_COMPACTED with the reasons. */
+async function findPastState(
+  context: BackupContext,
+  glob: string,
+  point: PastPoint,
+): Promise<PastState> {
+  const own = await readPastFiles(await context.connect(), glob, point).catch(explainCompaction);
+  if (typeof own !== 'string') return own;
+  return withLongestHistory(context, glob, async (source) => {
+    const complete = await readPastFiles(source, glob, point).catch(explainCompaction);
+    if (typeof complete !== 'string') return complete;
+    const backup = await readStateFromBackup(context, glob, point).catch(explainFailure);
+    if (typeof backup !== 'string') return backup;
+    const older = await readStateAcrossGaps(context, source, glob, point).catch(explainFailure);
+    if (typeof older !== 'string') return older;
+    throw new ClusterError(
+      'ERR_COMPACTED',
+      `${complete}; nor does the backup provide it: ${backup}`,
+    );
+  });
+}
+
+function explainFailure(error: unknown): string {
+  if (error instanceof ClusterError) return error.message.replace('--to doozer:', '--at doozer:');
+  throw error;
+}
+
+function explainCompaction(error: unknown): string {
+  if (error instanceof ClusterError && error.code === 'ERR_COMPACTED') return error.message;
+  throw error;
 }
 
 /** Returns the files that matched `glob` at a revision or time, sorted by path, and that revision. */
@@ -112,7 +148,7 @@ async function reconstructFiles(
   revision: number,
   known: RevisionRange,
   current: AsyncIterable<WalkedFile>,
-): Promise<readonly (readonly [path: string, file: PastFile])[]> {
+): Promise<PastState['files']> {
   const leases = new Map<string, number>();
   const files = new Map<string, PastFile | null>();
   for await (const event of watchRetained(client, path, revision, known)) {
@@ -127,7 +163,5 @@ async function reconstructFiles(
   for await (const { body, lease, path: at } of current) {
     if (!files.has(at)) files.set(at, { body, lease: Number(lease ?? 0) });
   }
-  return [...files]
-    .flatMap(([at, file]) => (file === null ? [] : [[at, file] as const]))
-    .sort(([a], [b]) => (a < b ? -1 : 1));
+  return sortFiles(files);
 }

@@ -20,10 +20,20 @@ export function formatRecord(event: Change): Uint8Array {
   return Buffer.concat([Buffer.from(head), body, Buffer.from('\n')]);
 }
 
-/** Converts a change for --json. Only a set has a body. */
-export function recordJson({ body, by, kind, path, revision }: Change): Record<string, Json> {
+/** Converts a change for --json. Only a set has a body, if that is known. */
+export function recordJson({
+  body,
+  by,
+  kind,
+  path,
+  revision,
+}: Omit<Change, 'body'> & { readonly body: Uint8Array | null }): Record<string, Json> {
   const what = { path, revision, event: words[kind] || 'nop' };
-  return { ...what, ...(kind === 'set' && bytesField('body', body)), ...writtenByField(by) };
+  return {
+    ...what,
+    ...(kind === 'set' && body !== null && bytesField('body', body)),
+    ...writtenByField(by),
+  };
 }
 
 export const formatAuthor = (by: Event['by']): string =>

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { limits } from '../../base/index.ts';
 import { holdHelp } from '../process/hold.ts';
 import type { Act } from '../subcommand.ts';
@@ -26,6 +26,11 @@ import {
   yesOption,
 } from './shared-options.ts';
 import { collect, parseDurationValue, parseWholeOption } from './value-parsers.ts';
+
+const backupOption = new Option(
+  '--backup <store>',
+  "the backup to read if the history is too short (default the node's own)",
+);
 
 export function addMainCommands(program: Command, act: Act): void {
   program.commandsGroup('Main commands:');
@@ -240,7 +245,7 @@ settings, without likely secrets, and the change's message.
 such as "2026-12-01 10:00".
 
 With --at, prints the file as it was at a revision, a timestamp, or a time ago such as 1h. For a glob, prints the paths
-that existed then. Write an etcd revision as etcd:REVISION. To return files to an earlier state, use "doozer undo".
+that existed then. It reads the backup if the history is too short. Write an etcd revision as etcd:REVISION. To return files to an earlier state, use "doozer undo".
 
   doozer history --at 41 /config/db
   doozer history --json --at 1h '/config/**'
@@ -248,6 +253,7 @@ that existed then. Write an etcd revision as etcd:REVISION. To return files to a
 The nodes' --history sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
 
 With --json, prints one line per change, in the format of "doozer watch". For a document, it adds "settings" and "message".
+An old version of a busy file may lack "body".
 ${byHelp}`)
     .addOption(atOption)
     .option(
@@ -260,6 +266,8 @@ ${byHelp}`)
       '--since <time>',
       'show only changes since this time: 1h, 17:29, yesterday, or "2026-12-01 10:00"',
     )
+    .addOption(backupOption)
+    .addOption(backupKeyOption)
     .action(act(async () => (await import('../commands/history.ts')).history));
 
   program
@@ -317,10 +325,7 @@ that both writes and deletes is preceded by a line, with "part": true, for its d
     )
     .option('--dry-run', 'print the whole plan, and write nothing')
     .addOption(yesOption)
-    .option(
-      '--backup <store>',
-      "the backup to read if the history is too short (default the node's own)",
-    )
+    .addOption(backupOption)
     .addOption(backupKeyOption)
     .addOption(messageOption)
     .addHelpText(

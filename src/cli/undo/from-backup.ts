@@ -1,5 +1,5 @@
 // Plans an undo by comparing a state from the backup with the cluster.
-import { ClusterError, type Lineage, sameLineage } from '../../base/index.ts';
+import { ClusterError, type Lineage, must, sameLineage } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
 import { comparePaths, type Glob, type Path } from '../../core/paths/index.ts';
 import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
@@ -8,13 +8,33 @@ import type { PastPoint } from '../backup/restore-point.ts';
 import { walkResuming } from '../files/listing.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { UndoContext } from './options.ts';
 import type { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 
+export type BackupContext = CommandContext<{
+  readonly backup?: string;
+  readonly backupKey?: string;
+}>;
+
+/** Returns the backup to read for this cluster, or the reason why there is none. */
+export async function findBackup(
+  context: BackupContext,
+): Promise<{ readonly url: string; readonly lineage: Lineage } | string> {
+  const { admin } = await context.connect();
+  const { alarms, backup } = await admin.health();
+  if (alarms.some(({ name }) => name === 'backup-conflict'))
+    return "it may have another cluster's history; follow the advice of `doozer status` first";
+  const url = context.options.backup ?? backup?.store;
+  if (url === undefined) return 'the node runs without one; if there is one, name it with --backup';
+  return {
+    url,
+    lineage: must((await admin.members()).lineage, 'a serving node must know its cluster'),
+  };
+}
+
 /** Returns the state of the cluster `lineage` at `target`. The caller must close its values. */
 export async function readTargetState(
-  context: UndoContext,
+  context: BackupContext,
   url: string,
   lineage: Lineage,
   target: PastPoint,

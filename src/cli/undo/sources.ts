@@ -1,5 +1,5 @@
 // Finds the old state: in the history of the connected node, in that of another member, or in the backup.
-import { ClusterError, must } from '../../base/index.ts';
+import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { getRevisionBefore, isUndoable } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
@@ -8,7 +8,7 @@ import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { describeMissingWrite, findMissingWrite } from './busy-files.ts';
 import { planChangeFromBackup } from './change-from-backup.ts';
-import { planFromBackup, readTargetState } from './from-backup.ts';
+import { findBackup, planFromBackup, readTargetState } from './from-backup.ts';
 import { planFromHistory } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
 import type { UndoContext } from './options.ts';
@@ -86,22 +86,12 @@ async function fillFromBackup(
   { change, selection, target }: UndoRequest,
   plan: CommandPlan,
 ): Promise<number> {
-  const client = await context.connect();
-  const { alarms, backup } = await client.admin.health();
-  if (alarms.some(({ name }) => name === 'backup-conflict'))
-    fail("it may have another cluster's history; follow the advice of `doozer status` first");
-  const url =
-    context.options.backup ??
-    backup?.store ??
-    fail('the node runs without one; if there is one, name it with --backup');
+  const found = await findBackup(context);
+  const { lineage, url } = typeof found === 'string' ? fail(found) : found;
   if (change?.kind === 'range')
     fail(
       'it can single out a change only by its id; give that revision to --to, and add --deleted for a deletion',
     );
-  const lineage = must(
-    (await client.admin.members()).lineage,
-    'a serving node must know its cluster',
-  );
   context.printNotice(
     `doozer: the history does not reach back that far; reading the backup at ${url}`,
   );

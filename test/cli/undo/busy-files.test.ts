@@ -26,7 +26,9 @@ it('undoes the changes of other files, and never passes over a dropped version',
   const rewrite = async (count) => {
     for (let i = 0; i < count; i++) await client.set('/busy', sampleValue(i, 10_000));
   };
-  await client.set('/quiet/a', 'old');
+  await client.count('/n', 1);
+  const written = await client.set('/quiet/a', 'old');
+  await client.count('/n', 1);
   await rewrite(3);
   const removal = /--change (\S+)/.exec(await run('rm -r /quiet'))?.[1];
   await run('put /busy mine');
@@ -51,6 +53,14 @@ it('undoes the changes of other files, and never passes over a dropped version',
   expect(await run(`undo --dry-run --json / --to ${middle}`)).toContain('"reason":"busyFile"');
   expect(await run('undo --yes --last')).toMatch(/Error: your later change .* was dropped/);
   expect(await run(`history --at ${middle} /busy`)).toContain('compacted');
+  expect(await run('history /quiet')).toMatch(
+    /written, 3 bytes +\/quiet\/a .*\n.*deleted +\/quiet\/a /,
+  );
+  expect(await run('history --json /other')).toContain('"body":"half"');
+  expect(await run('history /busy')).toContain('omits versions of these busy files: /busy');
+  expect(await run(`history --at ${written} /quiet/a`)).toMatch(/^olddoozer: warning/);
+  expect(await run(`history --at ${written} /other`)).toContain('did not exist');
+  expect(await run(`history --at ${written} /n`)).toContain('compacted');
   await expect(client.watch('/busy', { from: middle }).next()).rejects.toMatchObject({
     code: 'ERR_COMPACTED',
   });

@@ -83,12 +83,10 @@ it('lists a deletion behind the gaps, with its values, also after a restart', as
     const list = await node.run('undo /config');
     expect(list.output).toContain('deleted 3 files');
     expect(list.errors).toContain('the history omits counters and files with a lease');
-    expect(await node.run('history --json /config')).toMatchObject({
-      output: '',
-      errors: expect.stringContaining('6 earlier changes'),
-    });
-    expect((await node.run(`history --at ${revision - 3} /config/0`)).errors).toContain(
-      'compacted',
+    const lines = (await node.run('history --json /config')).output.trim().split('\n');
+    expect(lines.map((line) => JSON.parse(line).event).join()).toBe('set,set,set,del,del,del');
+    expect((await node.run(`history --at ${revision - 3} /config/*`)).output).toBe(
+      '/config/0\n/config/1\n/config/2\n',
     );
 
     const { entries, gapsThrough } = await node.get('/$history?path=/config');

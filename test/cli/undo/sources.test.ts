@@ -122,6 +122,8 @@ it("uses another member's history if the connected node has just joined", async 
   await expect((await nodes.client(joined)).admin.history(query)).rejects.toThrow(
     'does not reach back',
   );
+  expect((await run(joined.address, 'history /a')).output).toMatch(/written.*\n.*written/);
+  expect((await run(joined.address, `history --at ${revision} /a`)).output).toBe('old');
   await run(joined.address, `undo /a --to ${revision} --yes`);
   expect(await read(node.client, '/a')).toBe('old');
 });
@@ -146,13 +148,19 @@ it('warns if only the backup has the move whose target it undoes', async () => {
   const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
   const node = await start({ historyRevisions: 200, eventSeconds: 0, backup });
   await expect.poll(async () => (await node.run('backup status')).status).toBe(0);
-  await node.client.set('/source', 'only copy');
+  const written = await node.client.set('/source', 'only copy');
   await node.run('mv /source /target');
   const [id] = /\d+:[0-9a-f]{8}/.exec((await node.run('undo /target --json')).output);
   await Promise.all(Array.from({ length: 600 }, (_, n) => node.client.set(`/a/${n}`, '')));
   await expect
     .poll(async () => (await node.run(`undo /target --change ${id} --dry-run`)).errors)
     .toContain('cannot check whether the change also moved files here');
+  await expect
+    .poll(() => node.run(`history --at ${written} /source`))
+    .toMatchObject({
+      output: 'only copy',
+      errors: expect.stringContaining('reading the backup'),
+    });
 });
 
 /** Deletes more keys at once than the node keeps events for. Returns the etcd revision before that. */
@@ -175,8 +183,9 @@ it('undoes a huge etcd deletion from the etcd history, also after a restart', as
   await node.forceSnapshot();
   await node.stop();
   node = await start();
-  expect((await node.run(`history --at etcd:${revision} /etcd/**`)).errors).toContain('compacted');
   const count = 2 * limits.applySteps;
+  const past = await node.run(`history --at etcd:${revision} /etcd/**`);
+  expect([past.output.trim().split('\n').length, past.errors]).toEqual([count, '']);
   const { output } = await node.run('undo --etcd-prefix /my');
   const change = new RegExp(`^(\\S+) .* deleted ${count} files`, 'm').exec(output)?.[1];
   for (const target of [`--to etcd:${revision} --dry-run`, `--change ${change} --yes`])
