@@ -24,14 +24,19 @@ import { recordInherited } from './process/inherited.ts';
 import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
 import { createProgram } from './program/doozer.ts';
+import type { Act } from './subcommand.ts';
 import { ClosedOutput, processTerminal, type Terminal } from './terminal.ts';
 import { releaseVersion } from './version.ts';
 
+type CreateProgram = (act: Act) => Command;
+
+let commandName = 'help';
+
+/** Returns the name of the command that ran last, for the code cache. */
+export const nameCommand = (): string => commandName;
+
 /** Runs `doozer` with the given arguments and sets `process.exitCode`. */
-export async function runDoozer(
-  argv: readonly string[],
-  onCommand: (name: string) => void = () => {},
-): Promise<void> {
+export async function runDoozer(create: CreateProgram, argv: readonly string[]): Promise<void> {
   // Only a command line with `--` starts a program.
   if (argv.includes('--')) recordInherited();
   ignoreDebugSignal();
@@ -39,27 +44,30 @@ export async function runDoozer(
   hideSecrets();
   nameProcess('doozer');
   const signals = processSignals();
-  process.exitCode = await doozer(argv, processTerminal(signals), onCommand);
+  process.exitCode = await runProgram(create, argv, processTerminal(signals));
   // Standard input may still be open, which would keep the process alive.
   if (signals.interrupted.aborted || process.exitCode === status.interrupted) process.exit();
 }
 
-/** Runs `doozer` on the given terminal and resolves with the exit status. `onCommand` gets the name of the command. */
-export async function doozer(
+/** Runs `doozer` on the given terminal and resolves with the exit status. */
+export const doozer = (argv: readonly string[], terminal: Terminal): Promise<number> =>
+  runProgram(createProgram, argv, terminal);
+
+async function runProgram(
+  create: CreateProgram,
   argv: readonly string[],
   raw: Terminal,
-  onCommand?: (name: string) => void,
 ): Promise<number> {
   const terminal = withEscapedOutput(raw);
   let exit: number = status.done;
-  const program = createProgram(
+  const program = create(
     (load, traits = {}) =>
       async function () {
         exit = await runAction(this, await load(), traits, terminal);
       },
   );
   const line = translateCommandLine(program, argv);
-  onCommand?.(isSwitchOn(line.given, 'help') ? 'help' : listCommandPath(line.command).join(' '));
+  if (!isSwitchOn(line.given, 'help')) commandName = listCommandPath(line.command).join(' ');
   try {
     await dispatch(program, line, terminal);
     return exit;

@@ -40,7 +40,9 @@ export async function bundlePrograms() {
   const [launcher, ...programs] = await Promise.all([
     build({ ...common, entryPoints: [entryPoint('launch')] }),
     // A command sends too little to make up for loading the addon.
-    bundleProgram('doozer', { 'process.env.WS_NO_BUFFER_UTIL': 'true' }),
+    ...['doozer', 'doozer-quick'].map((name) =>
+      bundleProgram(name, { 'process.env.WS_NO_BUFFER_UTIL': 'true' }),
+    ),
     bundleProgram('doozerd', {}),
   ]);
   const files = programs.flatMap(({ outputFiles }) => outputFiles);

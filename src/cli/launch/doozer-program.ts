@@ -1,11 +1,7 @@
 // The entry point of the bundle of `doozer`. launch.ts describes its exports.
 import { runDoozer } from '../doozer.ts';
+import { createProgram } from '../program/doozer.ts';
 
-let commandName = 'help';
+export { nameCommand } from '../doozer.ts';
 
-export const nameCommand = (): string => commandName;
-
-export const run = (argv: readonly string[]): Promise<void> =>
-  runDoozer(argv, (name) => {
-    commandName = name;
-  });
+export const run = (argv: readonly string[]): Promise<void> => runDoozer(createProgram, argv);

@@ -18,10 +18,21 @@ const saveAfterMs = 1000;
 /** The status with which Node exits if a top-level `await` never settles. */
 const unsettledStatus = 13;
 
-/** Runs the bundle `dist/lib/NAME-program.cjs`. */
+/** The commands of `createQuickProgram`. */
+export const quickCommands = 'put cat ls rm watch lock add set get del find nop'.split(' ');
+
+/** Returns true if the command is certainly in the small bundle. The full one can run any. */
+function isQuick([word = '', ...rest]: readonly string[]): boolean {
+  if (/^(?:-a|--address)$/.test(word)) return isQuick(rest.slice(1));
+  return /^(?:-a=|--address=|--json$)/.test(word) ? isQuick(rest) : quickCommands.includes(word);
+}
+
+/** Runs a bundle `dist/lib/NAME-program.cjs`. */
 export function launch(name: 'doozer' | 'doozerd', argv: readonly string[]): void {
   // This file is bundled as CommonJS.
-  const path = require.resolve(`./${name}-program.cjs`);
+  const path = require.resolve(
+    `./${name === 'doozer' && isQuick(argv) ? 'doozer-quick' : name}-program.cjs`,
+  );
   // Other runtimes have other caches, and Windows has no owners and modes to verify.
   const { bun, deno } = process.versions;
   const isSupported = (bun ?? deno) === undefined && process.platform !== 'win32';

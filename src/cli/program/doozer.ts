@@ -9,6 +9,7 @@ import { addClusterCommands } from './cluster.ts';
 import { addCoordinationCommands } from './coordination.ts';
 import { addDataCommands } from './data.ts';
 import { addFileCommands } from './files.ts';
+import { addFrequentCommands } from './frequent.ts';
 import { addMainCommands } from './main.ts';
 import { addOriginalCommands } from './original.ts';
 import { addServiceCommands } from './services.ts';
@@ -48,7 +49,24 @@ const originalCommands = 'add del find get help nop rev self set stat touch wait
 const originalOptions = ['-r <rev>', '-t <duration>'].map((flags) => new Option(flags).hideHelp());
 
 /** Without `act`, the program parses its arguments and runs nothing. */
-export function createProgram(act: Act = () => async () => {}): Command {
+export const createProgram = (act: Act = () => async () => {}): Command =>
+  assemble(act, [
+    addFrequentCommands,
+    addMainCommands,
+    addFileCommands,
+    addCoordinationCommands,
+    addServiceCommands,
+    addClusterCommands,
+    addDataCommands,
+    addOriginalCommands,
+    addHelpCommands,
+  ]);
+
+/** Has only the commands that scripts call most often, so that their bundle is small. */
+export const createQuickProgram = (act: Act): Command =>
+  assemble(act, [addFrequentCommands, addOriginalCommands]);
+
+function assemble(act: Act, groups: readonly ((program: Command, act: Act) => void)[]): Command {
   const program = new Command('doozer')
     .usage('[options] COMMAND [options] [args]')
     .description('Reads and writes a doozer cluster. Run "doozer COMMAND --help" for details.')
@@ -65,14 +83,7 @@ export function createProgram(act: Act = () => async () => {}): Command {
     .addHelpText('after', `\nExamples:\n${doozerExamples}\n${doozerNotes.trimEnd()}`)
     .configureOutput({ writeErr: () => {} })
     .exitOverride();
-  addMainCommands(program, act);
-  addFileCommands(program, act);
-  addCoordinationCommands(program, act);
-  addServiceCommands(program, act);
-  addClusterCommands(program, act);
-  addDataCommands(program, act);
-  addOriginalCommands(program, act);
-  addHelpCommands(program, act);
+  for (const addCommands of groups) addCommands(program, act);
   for (const command of program.commands.filter((one) => originalCommands.includes(one.name()))) {
     for (const option of originalOptions)
       if (!command.options.some(({ short }) => short === option.short)) command.addOption(option);

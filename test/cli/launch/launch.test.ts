@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { quickCommands } from '../../../src/cli/launch/launch.ts';
+import { createQuickProgram } from '../../../src/cli/program/doozer.ts';
 import { top } from '../../../tools/lib/files.mjs';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
@@ -27,10 +29,11 @@ function setUp() {
   const launch = (body: string, words: string[] = [], more = {}) => {
     const launcher = join(scratch, 'launch.cjs');
     fs.copyFileSync(join(top, 'dist', 'lib', 'launch.cjs'), launcher);
-    fs.writeFileSync(
-      join(scratch, 'doozer-program.cjs'),
-      `module.exports = { nameCommand: ([name]) => name,\nrun: async (_, onStarted) => { ${body} } };`,
-    );
+    for (const name of ['doozer', 'doozer-quick'])
+      fs.writeFileSync(
+        join(scratch, `${name}-program.cjs`),
+        `module.exports = { nameCommand: ([name]) => name,\nrun: async (_, onStarted) => { ${body} } };`,
+      );
     const script = `require(process.argv[1]).launch('doozer', process.argv.slice(2))`;
     return node(['-e', script, launcher, ...words], more);
   };
@@ -49,6 +52,22 @@ test('writes the cache once for each command', async () => {
   expect(second).not.toEqual(first);
   await launch('', ['get']);
   expect(listWrites()).toEqual(second);
+});
+
+test('the launcher knows the commands of the small bundle', () => {
+  const { commands } = createQuickProgram(() => async () => {});
+  expect(quickCommands).toEqual(commands.map((command) => command.name()));
+});
+
+test.each([
+  ['get /a', 'doozer-quick'],
+  ['--json -a h --address=i lock a -- ls', 'doozer-quick'],
+  ['-a get status', 'doozer'],
+  ['-m put undo', 'doozer'],
+  ['config get /a', 'doozer'],
+])('runs "%s" in the bundle %s', async (line, name) => {
+  const { stdout } = await setUp().launch('console.log(__filename)', line.split(' '));
+  expect(stdout).toContain(`/${name}-program.cjs`);
 });
 
 test('runs the new code after a change that keeps the length of the bundle', async () => {
