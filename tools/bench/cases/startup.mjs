@@ -3,6 +3,8 @@
 
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { build } from 'esbuild';
+import { top } from '../../lib/files.mjs';
 import { isListening, poll, toInitialFlags, toServerArguments } from '../../lib/rig.mjs';
 import { readThreadSeconds } from '../kernel.mjs';
 import { connectTo, freeAddress, nodeEnv } from '../nodes.mjs';
@@ -17,25 +19,35 @@ const startsPerRound = 3;
 
 const cliGetCase = {
   name: 'cli-get',
-  about: 'CPU time of one "doozer get" or "etcdctl get", and the part beyond an empty Node process',
+  about:
+    'CPU time of one "doozer get" or "etcdctl get", the part beyond an empty Node process, and its ratio to a minimal client',
   systems: ['doozer', 'etcd'],
   metrics: [
     { key: 'cpuMs', unit: 'ms' },
     { key: 'beyondRuntimeMs', unit: 'ms', target: { than: 'etcd', most: 4 } },
+    { key: 'baselineMs', unit: 'ms' },
+    { key: 'toBaseline', unit: 'x', target: { most: 1.25 } },
   ],
   open: async (stage) => {
     const system = await createSystem(stage, 'cli-get');
     const node = await system.start();
     await system.put();
     await measureRuns(system.getCommand, system.env, 1);
+    const baseline = stage.contender.system === 'etcd' ? null : await prepareBaseline(system);
     return {
       round: async () => {
         const { cpuMs, output } = await measureRuns(system.getCommand, system.env, getsPerRound);
         if (output.replaceAll('\n', '') !== value.repeat(getsPerRound))
           throw new Error(`unexpected output: ${output}`);
-        if (stage.contender.system === 'etcd') return { cpuMs, beyondRuntimeMs: cpuMs };
+        if (baseline === null) return { cpuMs, beyondRuntimeMs: cpuMs };
         const empty = await measureRuns([process.execPath, '/dev/null'], nodeEnv, getsPerRound);
-        return { cpuMs, beyondRuntimeMs: cpuMs - empty.cpuMs };
+        const baselineMs = (await baseline(getsPerRound)).cpuMs;
+        return {
+          cpuMs,
+          beyondRuntimeMs: cpuMs - empty.cpuMs,
+          baselineMs,
+          toBaseline: cpuMs / baselineMs,
+        };
       },
       close: () => node.end(),
     };
@@ -76,6 +88,24 @@ const nodeStartCase = {
 
 export const startupCases = [cliGetCase, nodeStartCase];
 
+/** Bundles the minimal client, and returns a function that measures it. Node 20 ignores its compile cache. */
+async function prepareBaseline({ address, folder }) {
+  const outfile = join(folder, 'minimal-client.cjs');
+  await build({
+    entryPoints: [join(top, 'tools', 'bench', 'programs', 'minimal-client.mjs')],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    // As in the bundle of `doozer`, no native addon is loaded.
+    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
+    external: ['bufferutil', 'utf-8-validate'],
+  });
+  const env = { ...nodeEnv, NODE_COMPILE_CACHE: join(folder, 'compile-cache') };
+  const measure = (count) => measureRuns([process.execPath, outfile, address], env, count);
+  await measure(1);
+  return measure;
+}
+
 /** Runs a command `count` times, and returns the mean CPU time and all output. */
 async function measureRuns(command, env, count) {
   const script = `for ((i = 0; i < ${count}; i++)); do "$@" || exit; done; echo; times`;
@@ -103,6 +133,8 @@ async function createSystem({ contender, options, scratch }, caseName) {
   const [program, ...args] = system.nodeCommand;
   return {
     ...system,
+    address,
+    folder,
     start: async () => {
       const node = start(program, args, { env: system.env, log: join(folder, 'node.log') });
       const isUp = () => {
