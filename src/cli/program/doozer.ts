@@ -25,7 +25,8 @@ export const doozerExamples = `  doozer put /config/colour blue
 export const doozerNotes = `
 Options may come before or after the arguments. Everything after "--" is an argument, and so is a negative number.
 
-The exit status is 0 on success, 1 for a missing file or a failed condition, 127 for invalid arguments, and 2 for other errors.
+The exit status is 0 on success, 1 for a missing file or a failed condition, 127 for a wrong command or number of
+arguments, and 2 for a bad option or any other error.
 status exits with 1 if the cluster needs attention, and with 2 if it cannot commit writes.
 elect and lock exit with the status of their program, or with 123 if they had to terminate it.
 run NAME exits with 1 if the run needs attention.
