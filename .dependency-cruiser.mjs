@@ -116,7 +116,7 @@ const commonRules = [
         '^src/server/embed/node-(worker|copier)\\.ts$',
         '^src/cli/process/guard-main\\.ts$',
         '^src/web/main\\.tsx$',
-        '^src/cli/launch/(launch|doozerd?-program)\\.ts$',
+        '^src/cli/launch/(launch|.+-program)\\.ts$',
       ],
       numberOfDependentsLessThan: 1,
     },
