@@ -176,4 +176,5 @@ export { decodeTextFile } from './text-file.ts';
 export { listAttempts, TransactionSplitter } from './transaction-batches.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
+export { formatWallTime } from './wall-time.ts';
 export { observeProgress, reportProgress } from './web-socket-progress.ts';

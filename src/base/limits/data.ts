@@ -154,8 +154,10 @@ export const dataLimits = {
   historySaveBytesPerSecond: mib,
   /** The scan steps for one page of the history. The page then ends early, and may be empty. */
   historyPageSteps: 32_768,
-  /** A search of the history by time allows for this difference between the nodes' clocks. */
-  historyClockSkewSeconds: 60,
+  /** Stored times may step back by this much before they count as out of order. */
+  clockSkewMsMax: 10_000,
+  /** The revisions that the refusal of an ambiguous time lists. */
+  timeCandidatesMax: 8,
   /**
    * The total size of the bodies in the history. At the limit, the oldest revisions are evicted.
    */

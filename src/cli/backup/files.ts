@@ -1,7 +1,7 @@
 // `doozer backup get` and `put`: read files from a backup without restoring a cluster, and write
 // missing ones back.
 
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, formatWallTime, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import {
   compileGlob,
@@ -28,7 +28,7 @@ export const get: BackupAction = async (context, [url = '', text = '']) => {
   rejectAmbiguousRevision(text, at);
   const restored = await readBackup(context, url, cluster, target);
   const { state, values, wallMs } = restored;
-  const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
+  const { walkRestoredFiles } = await import('../../server/backup/index.ts');
   const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;
   const format = (file: StoredFile) => (isJson ? jsonLine(fileToJson(file)) : `${file.path}\n`);
   let count = 0;

@@ -1,6 +1,6 @@
 // `doozer backup init` and `list`: initialise a backup store and list its contents.
 
-import { formatByteSize, formatShellCommand } from '../../base/index.ts';
+import { formatByteSize, formatShellCommand, formatWallTime } from '../../base/index.ts';
 import type { BackupStore, StoredCluster, StoredEpoch } from '../../server/backup/index.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output/output.ts';
@@ -79,7 +79,7 @@ async function describeEpoch(
   cluster: StoredCluster,
   epoch: StoredEpoch,
 ): Promise<EpochListing> {
-  const { readExtent, formatWallTime, toNote } = await import('../../server/backup/index.ts');
+  const { readExtent, toNote } = await import('../../server/backup/index.ts');
   const note = toNote(epoch.claim);
   const extent = await readExtent(backupStore, epoch);
   return {

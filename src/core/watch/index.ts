@@ -21,5 +21,13 @@ export {
   SavedHistoryDecoder,
   toHistoryEnd,
 } from './saved-history.ts';
+export {
+  ambiguousTimeError,
+  isAhead,
+  type NamedChange,
+  type TimeCandidate,
+  type TimePlace,
+  TimePlaces,
+} from './time-places.ts';
 export type { EventWatcher, PastEventSearch } from './watch-hub.ts';
 export { WatchHub } from './watch-hub.ts';

@@ -2,6 +2,7 @@
 // where that reaches further back than the node's events, as it does after a very large deletion.
 // A query that allows gaps reads the sparse events until it reaches one of those complete sources.
 import {
+  type ClusterError,
   estimatePurpose,
   limits,
   must,
@@ -20,6 +21,13 @@ import {
 } from '../tree/index.ts';
 import type { BusyGap } from './busy-gaps.ts';
 import type { History } from './history.ts';
+import {
+  ambiguousTimeError,
+  type Dated,
+  isAhead,
+  type NamedChange,
+  TimePlaces,
+} from './time-places.ts';
 
 export type PastChangesQuery = {
   readonly glob: Glob;
@@ -33,6 +41,8 @@ export type PastChangesQuery = {
   /** With `allowsGaps`, the scan may also start before a gap in a matching busy file. */
   readonly allowsBusyGaps?: boolean | undefined;
   readonly mayRead?: (path: Path) => boolean;
+  /** The present, which must not precede the changes after a time. */
+  readonly nowMs?: number | undefined;
 };
 
 export type PastEvent = Authorship & {
@@ -64,6 +74,8 @@ export type PastChangesPage = {
   readonly busyGaps?: readonly BusyGap[];
   /** With `allowsBusyGaps`, the markers of the changes with an id that have writes in those gaps. */
   readonly markers?: readonly PastEvent[];
+  /** Set instead of the other fields if the query's time is ambiguous. */
+  readonly refusal?: ClusterError;
 };
 
 /** The scan steps per unit of `Glob.matchCost`. */
@@ -75,6 +87,8 @@ export function* scanPastChanges(
   history: History,
   query: PastChangesQuery,
 ): Scan<PastChangesPage | 'compacted' | 'future'> {
+  const refusal = query.unit === 'time' ? yield* scanForAmbiguousTime(history, query) : null;
+  if (refusal !== null) return { after: 0, through: 0, completeAfter: 0, events: [], refusal };
   const isEtcdOnly = query.glob.literalPrefix.startsWith(`${etcdDirectory}/`);
   const after = yield* scanStart(history, query, isEtcdOnly);
   if (typeof after === 'string') return after;
@@ -180,6 +194,42 @@ function* scanStart(
   return start === 'compacted' && allowsGaps ? yield* scanSparseStart(history, seconds) : start;
 }
 
+/** Returns the refusal if the times in the history are out of order around the query's time. */
+function* scanForAmbiguousTime(
+  history: History,
+  { after, mayRead, nowMs = 0 }: PastChangesQuery,
+): Scan<ClusterError | null> {
+  // A time means the start of its second.
+  const targetMs = Math.floor(after / 1000) * 1000;
+  const places = new TimePlaces<Dated & { readonly event?: PastEvent }>(targetMs - 1);
+  const boundary = { completeAfter: findOldestStart(history, false) };
+  const { revision: latest } = history.current;
+  for (const event of readChanges(
+    history,
+    findOldestStart(history, false, true),
+    false,
+    boundary,
+  )) {
+    if (event.by !== null) places.add({ wallMs: event.wallSeconds * 1000, event });
+    if (event.revision >= latest) break;
+    yield 0.25;
+  }
+  if (nowMs >= targetMs) places.add({ wallMs: nowMs });
+  const found = places.finish();
+  if (found.length === 1) return null;
+  const name = (event: PastEvent | undefined): NamedChange | null => {
+    if (event === undefined) return null;
+    const text = mayRead?.(event.path) === false ? 'a change' : `${event.kind} ${event.path}`;
+    return { text, wallMs: event.wallSeconds * 1000 };
+  };
+  const candidates = found.map(({ after: next, before }) => ({
+    revision: next?.event === undefined ? latest : next.event.revision - 1,
+    before: name(before?.event),
+    after: name(next?.event),
+  }));
+  return ambiguousTimeError(targetMs, candidates);
+}
+
 const isEarlier = (time: number, seconds: number): boolean => time > 0 && time < seconds;
 
 /** Returns the revision that precedes the writes at or after `seconds`. */
@@ -239,7 +289,7 @@ function* scanBackTo(
     isFound = record.wallSeconds < seconds;
     if (!isFound) revision = at - 1;
     // Each node stamps the writes that it receives, so the times are only roughly in order.
-    if (record.wallSeconds < seconds - limits.historyClockSkewSeconds) return { revision, isFound };
+    if (isAhead(seconds * 1000, record.wallSeconds * 1000)) return { revision, isFound };
   }
 }
 

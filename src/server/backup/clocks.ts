@@ -1,7 +1,6 @@
 // Converts the cluster time of log entries to wall time. Cluster time advances at the same rate, but
 // stops while there is no leader, so each term has its own offset.
 import type { Entry } from '../../core/raft/index.ts';
-import type { TreeState } from '../../core/tree/index.ts';
 import {
   type ClockPair,
   decodeEntry,
@@ -84,7 +83,3 @@ export function dateEntries(increment: Increment, latestWallMs: number): DatedEn
     return { entry, wallMs: wallMs === null ? null : wallMs + backMs };
   });
 }
-
-/** Returns the end of the second in which a client last changed `state`, or `Infinity` if unknown. */
-export const getLastWriteMs = ({ lastEvent }: TreeState): number =>
-  lastEvent?.wallSeconds ? (lastEvent.wallSeconds + 1) * secondMs - 1 : Infinity;

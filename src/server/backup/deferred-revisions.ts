@@ -2,8 +2,8 @@
 // `doozer rev` prints such a revision, so a restore waits for that upload.
 import { type Lineage, limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
-import { type RestoreDeps, type RestoreTarget, TooLateError } from './restore.ts';
-import { restoreCluster } from './restore-cluster.ts';
+import { type RestoreDeps, TooLateError } from './restore.ts';
+import { type RestoreTarget, restoreCluster } from './restore-cluster.ts';
 import { findLatestIncrement } from './stored-end.ts';
 
 /** A long `--backup-every` can double the time for which an upload is deferred. */

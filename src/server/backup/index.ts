@@ -57,8 +57,8 @@ export {
   type ValueQuery,
   type ValueSearch,
 } from './repair/find-values.ts';
-export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
-export { restoreCluster } from './restore-cluster.ts';
+export { type RestoredState, restore } from './restore.ts';
+export { type RestoreTarget, restoreCluster } from './restore-cluster.ts';
 export { Spool } from './scratch/spool.ts';
 export type { ScratchValues } from './scratch/values.ts';
 export { seal, unseal } from './seal.ts';

@@ -1,6 +1,12 @@
 // One maintenance run on a backup store: prunes old objects, merges increments, and verifies the
 // backup with a test restore.
-import { ClusterError, type Lineage, limits, sameLineage } from '../../base/index.ts';
+import {
+  ClusterError,
+  formatWallTime,
+  type Lineage,
+  limits,
+  sameLineage,
+} from '../../base/index.ts';
 import type { Clock, Logger, StoredObject } from '../../io/interfaces/index.ts';
 import {
   type BackupStore,
@@ -20,7 +26,6 @@ import { NodeView } from './node-view.ts';
 import { AgeCounter, type EpochAges } from './pruning/ages.ts';
 import { prune } from './pruning/prune.ts';
 import type { RetentionPolicy } from './pruning/retention.ts';
-import { formatWallTime } from './restore.ts';
 import { isCorrupt } from './seal.ts';
 import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
 import { listEpochs } from './stored-epochs.ts';

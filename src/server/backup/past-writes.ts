@@ -5,7 +5,7 @@ import { toWriteRecord, type WriteRecord } from '../../core/undo/index.ts';
 import { toPastEvent } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import { checkReadable } from './marker.ts';
-import { type RestoreDeps, replayFrom, TooEarlyError } from './restore.ts';
+import { type ReplayListener, type RestoreDeps, restore, TooEarlyError } from './restore.ts';
 
 export type WriteQuery = { readonly revision: number; readonly matches: (path: string) => boolean };
 
@@ -28,7 +28,7 @@ export async function replayWrites(
   listener: WriteListener,
 ): Promise<number> {
   await checkReadable(deps);
-  return replayFrom(deps, lineage, revision, async (entry, events, values) => {
+  const onEntry: ReplayListener = async ({ entry }, events, values) => {
     const selected = events.filter((event) => event.revision > revision && matches(event.path));
     if (selected.length === 0) return;
     const { body } = toChange(entry);
@@ -41,7 +41,14 @@ export async function replayWrites(
         return (await values.readBodies([file]))[0] as Uint8Array;
       });
     }
-  }).catch((error: unknown) => {
+  };
+  const from = { kind: 'revision', revision } as const;
+  const { state, values } = await restore(
+    { ...deps, onEntry },
+    lineage,
+    { kind: 'newest' },
+    from,
+  ).catch((error: unknown) => {
     if (!(error instanceof TooEarlyError) || lineage.epoch === 1) throw error;
     // The replay reads only this epoch, whereas a state can also come from an earlier one.
     throw new ClusterError(
@@ -49,4 +56,6 @@ export async function replayWrites(
       `it cannot single out a change from before the last restore, or one older than its log; try --to doozer:${revision}, and add --deleted for a deletion`,
     );
   });
+  await values.close();
+  return state.revision;
 }

@@ -17,7 +17,7 @@ import type { NodeView } from './node-view.ts';
 import { type RestoreDeps, restore } from './restore.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
-import { findFirstUploadMs, isFuture, StateClock, unlessFuture } from './store-clock.ts';
+import { findFirstUploadMs, isFuture, unlessFuture } from './store-clock.ts';
 import type { VerificationReport } from './types.ts';
 
 /** Returns the latest full copy, and the increments that a restore applies to it. */
@@ -137,10 +137,8 @@ export async function verifyBackup(
 ): Promise<{ readonly index: number; readonly damageWarnings: readonly string[] }> {
   const { store, key } = deps;
   const nowMs = await store.nowMs();
-  const clock = new StateClock(nowMs);
-  const restored = await restore({ ...deps, dateEntry: clock.record }, lineage, { kind: 'newest' });
-  const { state, values, lastEntry, damageWarnings } = restored;
-  const wallMs = Math.max(restored.wallMs, clock.dateLastEntry());
+  const restored = await restore(deps, lineage, { kind: 'newest' });
+  const { state, values, lastEntry, damageWarnings, wallMs } = restored;
   try {
     const latest = (await listFullCopies(store, lineage)).at(-1);
     // If everything is in the future, the clock may be behind now, and would misdate a new copy.

@@ -65,8 +65,7 @@ export async function readBackupState(
     clearInterval(keepAlive),
   );
   const note = findOpenNote(found.cluster.epochs);
-  const warnings = [found.restored.clockWarning, note && noteMeanings[note]];
-  return { backupStore, ...found, warnings: warnings.filter((text) => text !== null) };
+  return { backupStore, ...found, warnings: note === null ? [] : [noteMeanings[note]] };
 }
 
 /** See `replayWrites`. */

@@ -340,7 +340,8 @@ export class Node {
 
   /** Reads one page of the changes after a revision, an etcd revision or a time. */
   scanPastChanges(query: PastChangesQuery): Scan<PastChangesPage | 'compacted' | 'future'> {
-    return scanPastChanges(this.#components.applier.history, query);
+    const { applier, wallMs } = this.#components;
+    return scanPastChanges(applier.history, { ...query, nowMs: wallMs?.() });
   }
 
   /**

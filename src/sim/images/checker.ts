@@ -55,19 +55,26 @@ export class HistoryChecker {
       if (!this.#writtenAtMsByPath.has(path)) this.#writtenAtMsByPath.set(path, this.#world.nowMs);
   }
 
-  /** Checks the rule `history`: the restore succeeds, with a state that one site had. */
   async restore(store: SimStore, site: Site, target: RestoreTarget): Promise<RestoredState> {
+    return (await this.restoreUnlessRefused(store, site, target, () => false)) as RestoredState;
+  }
+
+  /** Checks the rule `history`: the restore gives a state that one site had, or a refusal that is allowed. */
+  async restoreUnlessRefused(
+    store: SimStore,
+    site: Site,
+    target: RestoreTarget,
+    isAllowed: (message: string) => boolean,
+  ): Promise<RestoredState | null> {
     const deps = { store: store.memoryStore, key: null, clock: new SimProcess(this.#world) };
-    const { restored } = await restoreCluster(deps, site.clusterId, target).catch(
-      (error: unknown) => {
-        if (!(error instanceof ClusterError)) throw error;
-        throw new Violation(
-          'history',
-          `cannot restore ${JSON.stringify(target)}: ${error.message}`,
-        );
-      },
-    );
+    const found = await restoreCluster(deps, site.clusterId, target).catch((error: unknown) => {
+      if (!(error instanceof ClusterError)) throw error;
+      if (isAllowed(error.message)) return null;
+      throw new Violation('history', `cannot restore ${JSON.stringify(target)}: ${error.message}`);
+    });
     await sleep(this.#world, 0);
+    if (found === null) return null;
+    const { restored } = found;
     if (this.#sites.some((it) => this.#findLaterWrites(it, restored.state) !== null))
       return restored;
     const paths = listWrites(restored.state).map(([path]) => path);

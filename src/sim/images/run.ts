@@ -69,7 +69,6 @@ export class ImageRun extends Simulation {
   #deferredKeyChecks: (() => void)[] | null = null;
   #rolledBackAtMs = 0;
   readonly #wrongClockPeriods: Period[] = [];
-  readonly #pauses: Period[] = [];
   readonly #counts = createTally([
     'runs',
     'clone',
@@ -95,7 +94,7 @@ export class ImageRun extends Simulation {
     'keySets',
     'keySetsExcused',
     'times',
-    'timesExcused',
+    'timesRefused',
   ]);
 
   constructor(seed: number, options: SimulationOptions = {}) {
@@ -411,8 +410,6 @@ export class ImageRun extends Simulation {
       this.#trace(`partition at ${machine.name}: ${shape.map((it) => it.join('>')).join(' ')}`);
       return void this.world.after(forMs, net.partition(shape));
     }
-    const fromMs = this.world.nowMs;
-    if (kind === 'pause') this.#pauses.push({ fromMs, toMs: fromMs + forMs });
     if (kind === 'pause') machine.pause(false);
     else machine[kind]();
     this.world.after(forMs, () => (kind === 'pause' ? machine.resume() : machine.start([])));
@@ -506,26 +503,16 @@ export class ImageRun extends Simulation {
       const atMs = fromMs + this.#prng.below(Math.ceil(nowMs - fromMs));
       const wallMs = Math.round(site.store.wallMs() - nowMs + atMs);
       const store = this.#retiredStore ?? site.store;
-      const restored = await this.#checker.restore(store, site, { kind: 'time', wallMs });
-      this.#counts.times++;
-      if (this.#wrongClockPeriods.some((period) => contains(period, atMs))) {
-        this.#counts.timesExcused++;
-        continue;
-      }
-      let error = this.#checker.findTimeError(restored, atMs);
-      const [, other] = /--at (\d+)$/.exec(restored.clockWarning ?? '') ?? [];
-      if (error !== null && other !== undefined && this.#isPausedOverClockStep(atMs)) {
-        const target = { kind: 'revision', revision: Number(other) } as const;
-        error = this.#checker.findTimeError(await this.#checker.restore(store, site, target), atMs);
-      }
+      const target = { kind: 'time', wallMs } as const;
+      const restored = await this.#checker.restoreUnlessRefused(store, site, target, (message) => {
+        // A refusal needs a wrong clock, or an epoch whose end the store has missed.
+        if (message.includes('does not show where that epoch ended')) return true;
+        return message.includes('is ambiguous') && this.#wrongClockPeriods.length > 0;
+      });
+      this.#counts[restored === null ? 'timesRefused' : 'times']++;
+      const error = restored && this.#checker.findTimeError(restored, atMs);
       if (error !== null) throw new Violation('history', error);
     }
-  }
-
-  /** No entry shows when the clock of a paused machine changed, so a warning must name the true state. */
-  #isPausedOverClockStep(atMs: number): boolean {
-    const steps = this.#wrongClockPeriods.flatMap(({ fromMs, toMs }) => [fromMs, toMs]);
-    return this.#pauses.some((it) => contains(it, atMs) && steps.some((ms) => contains(it, ms)));
   }
 
   async #awaitService(site: Site): Promise<void> {

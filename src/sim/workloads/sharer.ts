@@ -33,10 +33,10 @@ export async function runSharer(workload: Workload, createClient: () => Client):
     const sharing = client
       .share(sharedJob, shardCount, task, { ...options, signal: stop.signal })
       .catch((error: unknown) => {
-        // The call may end only if a quota refuses the first join, or a task fails while it stops.
+        // The call may end only if a full cluster refuses the first join, or a task fails while it stops.
         const isRefused =
           error instanceof ClusterError &&
-          error.code === 'ERR_QUOTA_EXCEEDED' &&
+          ['ERR_QUOTA_EXCEEDED', 'ERR_DISK_FULL'].includes(error.code) &&
           error.effect === 'none';
         if (!isRefused && !stop.signal.aborted) cluster.onViolation(error);
         stop.abort();

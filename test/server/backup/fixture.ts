@@ -4,6 +4,7 @@ import {
   initStore,
   MaintenanceScheduler,
   restore,
+  restoreCluster,
   runMaintenance,
   startNextEpoch,
 } from '../../../src/server/backup/index.ts';
@@ -74,7 +75,11 @@ export async function createBackupFixture({
   };
   /** Restores while advancing the fake clock. */
   const restored = async (wanted = { kind: 'newest' }) => {
-    const done = restore({ ...backupStore, clock }, fakeCluster.lineage, wanted);
+    const deps = { ...backupStore, clock };
+    const done =
+      wanted.kind === 'time'
+        ? restoreCluster(deps, fakeCluster.lineage.clusterId, wanted).then((it) => it.restored)
+        : restore(deps, fakeCluster.lineage, wanted);
     done.catch(() => {});
     await clock.quiet();
     return done;

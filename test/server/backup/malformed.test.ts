@@ -1,6 +1,6 @@
 // Objects with a correct checksum and wrong contents.
 import { expect, test } from 'vitest';
-import { noBytes } from '../../../src/base/index.ts';
+import { formatWallTime, noBytes } from '../../../src/base/index.ts';
 import {
   decodeFullCopy,
   decodeIncrement,
@@ -9,7 +9,7 @@ import {
 } from '../../../src/protocol/index.ts';
 import { listIncrements } from '../../../src/server/backup/catalogue.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
-import { formatWallTime, seal, unseal } from '../../../src/server/backup/index.ts';
+import { seal, unseal } from '../../../src/server/backup/index.ts';
 import { createBackupFixture } from './fixture.ts';
 
 function rewrite(store, name, change) {

@@ -32,6 +32,7 @@ export function* scanHistoryPage(
       'ERR_BAD_ARGUMENT',
       `The cluster has not reached ${describeStart(request)}`,
     );
+  if (page.refusal !== undefined) return page.refusal;
   const { after, busyGaps, completeAfter, events, markers = [], through } = page;
   const busy = busyGaps && { gaps: busyGaps, writes: markers.map(toMissingWrite) };
   const build = (): NativeReply => {
