@@ -128,7 +128,7 @@ async function addEntries(
   }
 }
 
-/** Replays the log around a place, to find its revision and the clients' changes beside it. */
+/** Replays the log around a place, to find its revision and the changes beside it. */
 async function describePlace(
   deps: RestoreDeps,
   { before: point }: TimePlace<Point>,
@@ -137,7 +137,7 @@ async function describePlace(
   const { epoch, index } = point;
   const changes: Record<'before' | 'after', NamedChange | null> = { before: null, after: null };
   const onEntry: ReplayListener = async ({ entry, wallMs }, events) => {
-    const event = events.find(({ by }) => by !== null);
+    const event = events.find(({ kind, path }) => kind !== 'nop' && !path.startsWith('/ctl/'));
     if (event === undefined || wallMs === null || changes.after !== null) return;
     changes[entry.index <= index ? 'before' : 'after'] = {
       text: `${event.kind} ${event.path}`,

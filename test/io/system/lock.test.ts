@@ -61,7 +61,8 @@ describe('a locked directory', () => {
     async () => {
       const lock = await lockFile(path);
       rmSync(path);
-      await expect(lockFile(path)).rejects.toThrow('another process holds it; stop that process');
+      // The holder may have written the file again by now.
+      await expect(lockFile(path)).rejects.toThrow(/process( \d+)? holds it[;,].* stop /);
       await lock.release();
     },
   );

@@ -24,10 +24,12 @@ export async function createClockFixture(options) {
     // The copier reads the clock with its next response.
     await clock.advance(1100);
   };
-  const at = async ({ wallMs }) => {
-    const { state, clockWarning } = await staged.restored({ kind: 'time', wallMs });
-    return { revision: state.revision, clockWarning };
-  };
+  /** Returns the revision that a time selects, or the error. */
+  const at = ({ wallMs }) =>
+    staged.restored({ kind: 'time', wallMs }).then(
+      ({ state }) => state.revision,
+      (error) => error,
+    );
   return { ...staged, one, write, stepClock, at };
 }
 

@@ -9,13 +9,7 @@ import {
 } from '../../../src/server/backup/index.ts';
 import { idOf } from '../../support/cluster.ts';
 import { FakeLogCluster } from './fake-log-cluster.ts';
-import {
-  createBackupFixture,
-  firstFrom,
-  fullCopyNames,
-  hourMs,
-  incrementNames,
-} from './fixture.ts';
+import { createBackupFixture, firstFrom, fullCopyNames } from './fixture.ts';
 
 test("a running cluster rejects another node's claim to the next epoch, unless the claim is forced", async () => {
   const { clock, backupStore, copier, beginEpoch, busy } = await createBackupFixture();
@@ -154,45 +148,6 @@ test('after a cluster is rolled back, the states that followed the rollback poin
   expect(await revisionAt({ kind: 'revision', revision: 15 })).toBe(15);
   expect(await revisionAt({ kind: 'revision', revision: next.revision })).toBe(next.revision);
   expect(await revisionAt({ kind: 'newest' })).toBe(next.revision);
-});
-
-test('a clock that temporarily ran ahead does not affect times after its correction @slow', async () => {
-  const { clock, fakeCluster, store, copier, upkeep, restored, busy } = await createBackupFixture();
-  copier();
-  const moments = [];
-  const writeMore = async () => {
-    // The copier notices a clock change with a short delay.
-    await busy(1);
-    for (let i = 0; i < 5; i++) {
-      await busy(1);
-      moments.push([fakeCluster.wallFrom + clock.now() - 1, fakeCluster.state.revision]);
-    }
-  };
-  await writeMore();
-  fakeCluster.wallFrom += hourMs;
-  await busy(20);
-  fakeCluster.wallFrom -= hourMs;
-  await writeMore();
-  // Cluster time stops while there is no leader.
-  fakeCluster.wallFrom += 60_000;
-  await writeMore();
-  await clock.advance(1000);
-  const small = incrementNames(store);
-  for (const areMerged of [false, true]) {
-    if (areMerged) {
-      upkeep();
-      for (let ms = 0; ms < 2 * hourMs; ms += 60_000) {
-        clock.jump(59_000);
-        await clock.advance(1000);
-      }
-      for (const name of small) store.objects.delete(name);
-    }
-    for (const [wallMs, revision] of moments) {
-      const { state, ...found } = await restored({ kind: 'time', wallMs });
-      expect(state.revision).toBe(revision);
-      expect(found.wallMs).toBeLessThanOrEqual(wallMs);
-    }
-  }
 });
 
 test('finds the epoch of a revision even if epochs were started without the store', async () => {

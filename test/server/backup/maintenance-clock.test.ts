@@ -185,7 +185,8 @@ test.each([true, false])(
     await maintain(10 * 24);
     await withClock(-21, () => write(3));
     await maintain(9 * 24);
-    expect((await at({ wallMs: last.wallMs + 5 * dayMs })).revision).toBe(last.revision);
+    const { message } = await at({ wallMs: last.wallMs + 5 * dayMs });
+    expect(message).toContain(`doozer:${last.revision} `);
   },
 );
 

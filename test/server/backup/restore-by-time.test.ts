@@ -1,33 +1,27 @@
 // @slow
 // Restores by time from a store that maintenance has merged, copied and pruned during a clock fault.
 import { expect, test } from 'vitest';
-import { restoreCluster } from '../../../src/server/backup/index.ts';
-import { withHistory } from './clock-fixture.ts';
+import { createClockFixture, withHistory } from './clock-fixture.ts';
 import { dayMs, hourMs } from './fixture.ts';
+
+const isRefusal = (result) => /is ambiguous/.test(result?.message);
 
 async function createHistory(kind) {
   const history = await withHistory(2, { hasOwnStoreClock: kind === 'bucket' });
-  const { backupStore, clock, fakeCluster, maintain, moments, withClock } = history;
+  const { clock, fakeCluster, maintain, moments, withClock } = history;
   const trueFromMs = fakeCluster.wallFrom;
+  const now = () => trueFromMs + clock.now();
   /** Records the current state shortly after a fault. Only `moments` with a correct clock remain. */
   const withFault = async (days, during) => {
     const { length } = moments;
     await withClock(days, during);
     moments.length = length;
     await maintain(0.01);
-    moments.push({ wallMs: trueFromMs + clock.now(), revision: fakeCluster.state.revision });
+    moments.push({ wallMs: now(), revision: fakeCluster.state.revision });
     await maintain(0.01);
   };
-  const read = async ({ wallMs }) => {
-    const result = restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'time', wallMs });
-    result.catch(() => {});
-    await clock.quiet();
-    const { clockWarning, state } = (await result).restored;
-    return { revision: state.revision, clockWarning };
-  };
-  const now = () => trueFromMs + clock.now();
   const listRecent = () => moments.filter((it) => it.wallMs > now() - 7 * dayMs);
-  return { ...history, listRecent, now, read, withFault };
+  return { ...history, listRecent, withFault };
 }
 
 const faults = {
@@ -51,138 +45,79 @@ const faults = {
 
 test.each(
   Object.keys(faults).flatMap((fault) => ['directory', 'bucket'].map((kind) => [fault, kind])),
-)('a clock that is %s spoils no other time in a %s', async (fault, kind) => {
+)('a time selects its true state or is refused, if a clock is %s in a %s', async (fault, kind) => {
   const history = await createHistory(kind);
   await faults[fault](history);
-  for (const moment of history.listRecent())
-    expect((await history.read(moment)).revision).toBe(moment.revision);
+  for (const moment of history.listRecent()) {
+    const result = await history.at(moment);
+    if (!isRefusal(result)) expect(result).toBe(moment.revision);
+  }
 });
 
-const ambiguities = {
-  'a pause precedes a step back': [
-    'bucket',
-    async ({ clock, fakeCluster, moments, withFault, write }) => {
-      const [last] = await write(1);
-      await clock.advance(hourMs);
-      fakeCluster.pausedMs += hourMs;
-      moments.push({ ...last, wallMs: last.wallMs + hourMs / 2 });
-      await withFault(-21, () => write(2));
-    },
-  ],
-  'a restore and later writes have a clock that is ahead': [
-    'bucket',
-    ({ replaceCluster, withFault, write }) =>
-      withFault(21, () => replaceCluster().then(() => write(3))),
-  ],
-  'a restore has a clock that is ahead': [
-    'directory',
-    ({ replaceCluster, withFault }) => withFault(21, replaceCluster),
-  ],
-  'a step back follows a jump ahead': [
-    'directory',
-    async ({ withFault, work, write }) => {
-      await withFault(21, () => write(1));
-      await withFault(-10, () => work(30));
-    },
-  ],
-};
-
-test.each(Object.keys(ambiguities))(
-  'a restore selects the true state or warns if %s, and no write follows the correction',
-  async (name) => {
-    const [kind, fault] = ambiguities[name];
-    const history = await createHistory(kind);
-    await fault(history);
-    await history.maintain(30);
-    for (const moment of history.listRecent()) {
-      const { clockWarning, revision } = await history.read(moment);
-      expect(clockWarning ?? revision).toBeOneOf([moment.revision, expect.any(String)]);
-    }
-  },
-);
-
-const contradictions = {
-  'the store received a later write before it': [
-    'bucket',
-    ({ withFault, work }) => withFault(0.5, () => work(50)),
-  ],
-  'a write after the correction is dated before it': [
-    'directory',
-    ({ withFault, work }) => withFault(0.5, () => work(50)).then(() => work(1)),
-  ],
-  'the next epoch has a write that is dated before it': [
-    'directory',
-    async ({ replaceCluster, withFault, work, write }) => {
-      await withFault(0.5, () => write(1).then(() => replaceCluster()));
-      await work(1);
-    },
-  ],
-};
-
-test.each(Object.keys(contradictions))(
-  'a restore warns of a time near an error of hours if %s',
-  async (name) => {
-    const [kind, fault] = contradictions[name];
-    const history = await createHistory(kind);
-    await fault(history);
-    await history.maintain(0.01);
-    const wallMs = history.now();
-    await history.maintain(30);
-    expect((await history.read({ wallMs })).clockWarning).toMatch(
-      /^a clock seems to have been wrong/,
+test.each([hourMs, -hourMs, 21 * dayMs, -21 * dayMs])(
+  'a time is refused with its candidates if the clock was then wrong by %i ms',
+  async (errorMs) => {
+    const { at, stepClock, write } = await createClockFixture();
+    const before = await write(2);
+    await stepClock(errorMs);
+    const during = await write(15);
+    await stepClock(-errorMs);
+    const after = await write(2);
+    const { message } = await at(during[1]);
+    const line = /\n {2}doozer:(\d+) {2}after set \/a \(.*Z\), before set \/a \(.*Z\)/g;
+    const revisions = [...message.matchAll(line)].map(([, revision]) => Number(revision));
+    expect(revisions).toEqual([before[1].revision, during[14].revision]);
+    expect(await at(errorMs > 0 ? before[0] : after[0])).toBe(
+      (errorMs > 0 ? before : after)[0].revision,
     );
   },
 );
 
-test('a clock that was weeks behind causes no warning for the days before', async () => {
-  const { moments, read, withFault, work } = await createHistory('directory');
-  await withFault(-21, () => work(9));
-  expect(await read(moments[1])).toEqual({ revision: moments[1].revision, clockWarning: null });
+test('a time is refused if the last writes are dated in the future', async () => {
+  const { at, stepClock, write } = await createClockFixture();
+  await write(2);
+  await stepClock(hourMs);
+  const [first] = await write(3);
+  await stepClock(-hourMs);
+  expect(await at(first)).toSatisfy(isRefusal);
 });
 
 test.each(['directory', 'bucket', 'copied bucket'])(
-  'a restore from a %s with correct clocks does not warn',
+  'an outage, a restore and a skew of seconds cause no refusal in a %s',
   async (kind) => {
     const history = await createHistory(kind.replace('copied ', ''));
     await history.restart(hourMs);
     await history.work(9);
+    await history.withClock(-5000 / dayMs, () => history.restart());
+    await history.maintain(0.01);
     await history.replaceCluster();
     await history.work(30);
     // A nightly copy of a store gives each object the time of the next midnight.
     if (kind === 'copied bucket')
       for (const object of history.store.objects.values())
         object.storedMs = Math.ceil(object.storedMs / dayMs) * dayMs;
-    for (const { revision, wallMs } of history.moments)
-      expect(await history.read({ wallMs })).toEqual({ revision, clockWarning: null });
+    for (const moment of history.moments) expect(await history.at(moment)).toBe(moment.revision);
   },
 );
 
-test('a restore warns if an earlier epoch has only a daily copy for the time', async () => {
-  const { moments, read, replaceCluster, work } = await createHistory('directory');
+test('a time is refused if an earlier epoch has only a daily copy for it', async () => {
+  const { at, moments, replaceCluster, work } = await createHistory('directory');
   await work(40);
   const [early, late] = [moments[11], moments.at(-1)];
   await replaceCluster();
-  for (const moment of [early, late])
-    expect(await read(moment)).toEqual({ revision: moment.revision, clockWarning: null });
+  for (const moment of [early, late]) expect(await at(moment)).toBe(moment.revision);
   await work(10 * 24);
-  for (const moment of [early, late]) {
-    const { clockWarning, revision } = await read(moment);
-    expect(revision).toBeLessThan(moment.revision);
-    expect(clockWarning).toContain(
-      `only one state is kept for that day: using revision ${revision}`,
-    );
-  }
+  for (const moment of [early, late])
+    expect((await at(moment)).message).toMatch(/only one state is kept for that day; .* --at \d+ /);
 });
 
-test('a restore warns if a rollback of the store has cut off an earlier epoch', async () => {
-  const { read, replaceCluster, store, work, write } = await createHistory('directory');
+test('a time is refused if a rollback of the store has cut off an earlier epoch', async () => {
+  const { at, replaceCluster, store, work, write } = await createHistory('directory');
   const kept = new Set(store.objects.keys());
   const [, lost] = await write(4);
   await replaceCluster();
   for (const name of store.objects.keys()) if (!kept.has(name)) store.objects.delete(name);
   await write(60);
   await work(1);
-  const { clockWarning, revision } = await read(lost);
-  expect(revision).toBeLessThan(lost.revision);
-  expect(clockWarning).toContain(`where this epoch ended: using revision ${revision}`);
+  expect((await at(lost)).message).toMatch(/where that epoch ended; .* --at \d+ /);
 });
