@@ -136,25 +136,36 @@ export async function findTimeOfRevision(
 }
 
 /**
- * Returns the last revision that was written at or before the time `ms`.
+ * Returns the last revision between `from` and `to` that was written at or before the time `ms`.
  *
- * @throws ERR_COMPACTED if the history, which starts at `from`, does not reach back that far;
- * ERR_BAD_ARGUMENT if the time is ambiguous.
+ * @throws ERR_COMPACTED if compacted changes may also be later than `ms`; ERR_BAD_ARGUMENT if the time is ambiguous.
  */
 export async function findRevisionAtTime(
   client: Client,
   ms: number,
-  { from }: { readonly from: number },
+  { from, to }: { readonly from: number; readonly to: number },
 ): Promise<number> {
+  // Only the node can afford to check the order of all times in its history.
   const query = { glob: '/', unit: 'time', after: ms + 1000, includesBodies: false } as const;
-  const page = await client.admin.history(query).catch((error: unknown) => {
+  await client.admin.history(query).catch((error: unknown) => {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_COMPACTED') throw error;
-    throw new ClusterError(
-      'ERR_COMPACTED',
-      `Cannot read the state at that time: changes before revision ${from} have been compacted; "--at ${from - 1}" shows the oldest available state`,
-    );
   });
-  return page.after;
+  let last = to;
+  let isKnown = false;
+  const range = { from, to };
+  for await (const { by, revision } of watchFromOldest(client, '/**', range)) {
+    if (!by) continue;
+    if (by.time > ms) {
+      last = revision - 1;
+      break;
+    }
+    isKnown = true;
+  }
+  if (isKnown || range.from === 1) return last;
+  throw new ClusterError(
+    'ERR_COMPACTED',
+    `Cannot read the state at that time: changes before revision ${range.from} have been compacted; "--at ${last}" shows the oldest available state`,
+  );
 }
 
 /** Returns true if the history has the changes after `revision`, except perhaps those of counters, leased files and busy files. */

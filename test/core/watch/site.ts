@@ -106,7 +106,8 @@ export class Site {
     let step = scan.next();
     for (; !step.done; step = scan.next()) onPause();
     const page = step.value;
-    if (typeof page === 'string' || page.through >= this.history.current.revision) return page;
+    if (typeof page === 'string' || page.refusal || page.through >= this.history.current.revision)
+      return page;
     const rest = this.read({ ...query, unit: 'revision', after: page.through }, onPause);
     if (typeof rest === 'string') return rest;
     const completeAfter = rest.completeAfter > rest.after ? rest.completeAfter : page.completeAfter;
