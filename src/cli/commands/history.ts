@@ -1,4 +1,4 @@
-import type { Revision } from '../../base/index.ts';
+import { limits, type Revision } from '../../base/index.ts';
 import type { Client, Event } from '../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../core/documents/index.ts';
 import { describeGaps } from '../../core/undo/index.ts';
@@ -49,8 +49,9 @@ export const history: Action<HistoryOptions> = async (context, [given = '']) => 
 };
 
 const isGlob = (path: string): boolean => /[*?]/.test(path);
+/** The result may match more than `path`. */
 const toGlob = (path: string): string =>
-  isGlob(path) ? path : `${path.replace(/\/+$/, '') || '/'}**`;
+  isGlob(path) ? path : `${path.replace(/\/+$/, '').slice(0, limits.pathBytesMax - 2) || '/'}**`;
 
 async function listChanges(
   context: Context,

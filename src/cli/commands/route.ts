@@ -34,6 +34,8 @@ import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The maximum number of attempts when other clients change the same host's routes concurrently. */
 const attemptsMax = 20;
+/** Each service takes a request, so one at a time would cost a round trip for each. */
+const inspectedAtOnce = 100;
 
 type RouteOptions = {
   readonly tag: readonly string[];
@@ -198,7 +200,7 @@ function warnUnserved(context: CommandContext, route: string, reason: string): v
 async function print(context: CommandContext): Promise<number> {
   const client = await context.connect();
   const rows: string[][] = [];
-  const inspect = createRouteInspector(client);
+  const listed: { readonly host: string; readonly prefix: string; readonly to: Route }[] = [];
   for await (const { body, path } of client.walk(`${routesDirectory}/*`)) {
     const known = parsePath(path);
     const name = known === null ? path : baseName(known);
@@ -208,8 +210,15 @@ async function print(context: CommandContext): Promise<number> {
       context.printNotice(`doozer: ${path} is not a valid route file: ${routes}`);
       continue;
     }
-    for (const [prefix, to] of [...routes].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      const { reason = null, usableCount: usable = null } = (await inspect(to)) ?? {};
+    for (const [prefix, to] of [...routes].sort(([a], [b]) => (a < b ? -1 : 1)))
+      listed.push({ host, prefix, to });
+  }
+  const inspect = createRouteInspector(client);
+  for (let start = 0; start < listed.length; start += inspectedAtOnce) {
+    const batch = listed.slice(start, start + inspectedAtOnce);
+    const found = await Promise.all(batch.map(({ to }) => inspect(to)));
+    for (const [i, { host, prefix, to }] of batch.entries()) {
+      const { reason = null, usableCount: usable = null } = found[i] ?? {};
       if (reason !== null) warnUnserved(context, host + prefix, reason);
       const options = enabledRouteOptions(to).join(',');
       rows.push([host, prefix, to.service, to.tag ?? '', options, String(usable ?? '?')]);

@@ -216,7 +216,7 @@ function serviceRow(name: string, instances: readonly ListedInstance[]): string[
   const [first, ...more] = instances.filter(
     (each) => listedState(each) !== 'passing' || each.weightError !== undefined,
   );
-  const newestMs = Math.max(...instances.map(({ sinceMs }) => sinceMs ?? 0));
+  const newestMs = instances.reduce((max, { sinceMs }) => Math.max(max, sinceMs ?? 0), 0);
   const problem =
     first === undefined
       ? ''

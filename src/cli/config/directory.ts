@@ -103,6 +103,23 @@ function describeBlanks(changes: readonly FileChange[]): string[] {
   ];
 }
 
+/** Programs reject a directory with too many files as a whole. */
+async function checkFileCount(
+  context: CommandContext,
+  directory: string,
+  changes: readonly FileChange[],
+): Promise<void> {
+  const addedCount =
+    changes.filter(({ body }) => body !== null).length -
+    changes.filter(({ existingRevision }) => existingRevision !== 0).length;
+  if (addedCount <= 0) return;
+  const { files } = await readDirectory(context, directory);
+  if (files.length + addedCount <= limits.configFilesMax) return;
+  throw new CliError(
+    `Error: ${directory} would have more than ${limits.configFilesMax} files, which programs reject; nothing was written. Split the configuration`,
+  );
+}
+
 export async function toConfigChange(
   context: ConfigContext,
   directory: string,
@@ -118,6 +135,7 @@ export async function toConfigChange(
       );
   }
   for (const { path } of changes) rejectClusterPath(path);
+  await checkFileCount(context, directory, changes);
   if (!(await isAtomic(changes.map(toStep)))) {
     throw new CliError(
       `Error: a change to ${changes.length} files exceeds one transaction, so programs could not check it as a whole; use a document, or "doozer import"`,

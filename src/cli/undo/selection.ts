@@ -1,5 +1,5 @@
 // Turns the arguments of `doozer undo` into the set of files that it may change.
-import { truncateForMessage } from '../../base/index.ts';
+import { limits, truncateForMessage } from '../../base/index.ts';
 import {
   commonPrefixLength,
   compileGlob,
@@ -84,7 +84,7 @@ export function parseSelection({ options }: UndoContext, paths: readonly string[
     isProtected,
     isListed: (path) => matches(path) && !isProtected(path),
     pathsWithEmptyName: paths.filter((path) => path !== '/' && path.endsWith('/')),
-    enclosingGlob: `${commonPrefix}**`,
+    enclosingGlob: `${commonPrefix.slice(0, limits.pathBytesMax - 2)}**`,
     words: given.flatMap(({ words }) => words),
   };
 }
@@ -96,6 +96,9 @@ function listPathGlobs(given: string): string[] {
   // A trailing "//" suggests an empty variable, and fails like any other invalid glob.
   if (/[*?]|\/\/$/.test(given)) return [checkPathArgument(given)];
   const path = parsePathArgument(given);
+  // Near the limit, there is no room for "/**", nor for a name of more than one character.
+  const freeBytes = limits.pathBytesMax - path.length;
+  if (freeBytes < 3) return freeBytes < 2 ? [path] : [path, `${path}/*`];
   const below = `${directoryPrefix(path)}**`;
   return path === '/' || path === etcdDirectory ? [below] : [path, below];
 }
