@@ -133,14 +133,14 @@ async function listen(onConnection) {
 }
 
 /** Starts a server, and returns it with a function that requests a path. */
-async function serve(command, directory, { uri }) {
+async function serve(command, directory, { uri }, host = env.HOST) {
   const probe = await listen();
   const { port } = probe.address();
   await once(probe.close(), 'close');
-  const child = start(command, directory, { PORT: port, DOOZER_URI: uri });
+  const child = start(command, directory, { PORT: port, DOOZER_URI: uri, HOST: host });
   const call = async (path, method = 'GET') => {
     const signal = AbortSignal.timeout(timeoutMs);
-    const sent = request({ host: env.HOST, port, path, method, agent: false, signal }).end();
+    const sent = request({ host, port, path, method, agent: false, signal }).end();
     const [response] = await once(sent, 'response');
     const body = await text(response);
     assert.ok(response.statusCode < 300, `${path}: status ${response.statusCode}`);
@@ -211,6 +211,10 @@ async function checkProduction(recipe, directory, cluster, client) {
   if (recipe !== next) server = await serve(recipe.start, directory, cluster);
   await expectUpdate(server, client, 'welcome');
   if (recipe === next) assert.equal(await server.call('/errors'), '[true,true]');
+  await expectDrain(server, client);
+  await client.delete('/visits');
+  server = await serve(recipe.start, directory, cluster, '::1');
+  await eventually(() => server.call('/ready'));
   await expectDrain(server, client);
 
   server = await serve(recipe.start, directory, cluster);

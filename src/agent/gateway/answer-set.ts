@@ -34,6 +34,18 @@ export class AnswerSet {
     return 0;
   }
 
+  /** Returns an answer with one of the records, drawn in proportion to the weights. */
+  drawOne(random: () => number): AnswerSet {
+    if (this.answer.records.endOffsets.length < 2) return this;
+    const records = joinRecords([this.#recordAt(this.pickFirstRecord(random))]);
+    return new AnswerSet({ ...this.answer, records });
+  }
+
+  #recordAt(index: number): Uint8Array {
+    const { bytes, endOffsets } = this.answer.records;
+    return bytes.subarray(index === 0 ? 0 : endOffsets[index - 1], endOffsets[index]);
+  }
+
   /**
    * Returns the records that fit into `capacity` bytes. A subset is chosen by consistent hashing of
    * the client's IP address: a proxy that ignores truncation gets the same servers each time and
@@ -54,7 +66,7 @@ export class AnswerSet {
     const weights: number[] = [];
     for (let i = start, left = capacity; ; i++) {
       const { recordIndex: index } = this.#hashRing[i % endOffsets.length] as RingEntry;
-      const record = bytes.subarray(index === 0 ? 0 : endOffsets[index - 1], endOffsets[index]);
+      const record = this.#recordAt(index);
       left -= record.length;
       if (left < 0) break;
       records.push(record);

@@ -18,6 +18,7 @@ type DnsDeps = {
   readonly domain: string;
   /** The largest UDP response. Default: `limits.dnsDatagramBytes`. */
   readonly datagramBytesMax?: number | undefined;
+  readonly answersWithOneAddress?: boolean | undefined;
   readonly logger: Logger;
   /** Shared so that exceptions are counted in the metric. If absent, they are only logged. */
   readonly errors?: InternalErrors;
@@ -46,6 +47,7 @@ export class DnsServer {
       nameServerAddresses: () => this.#listenIps,
       random: Math.random,
       datagramBytesMax,
+      answersWithOneAddress: deps.answersWithOneAddress,
     });
   }
 

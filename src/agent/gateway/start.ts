@@ -40,6 +40,7 @@ export type GatewayOptions = {
   readonly dnsAddresses: readonly string[];
   /** The largest DNS response over UDP. Default: `limits.dnsDatagramBytes`. */
   readonly dnsDatagramBytes?: number;
+  readonly answersWithOneAddress?: boolean;
   /** The file in which the table is cached. */
   readonly tableFile: string;
   /** The HOST:PORT of the admin port. */
@@ -90,6 +91,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     directory: table,
     domain,
     datagramBytesMax: options.dnsDatagramBytes,
+    answersWithOneAddress: options.answersWithOneAddress,
     logger,
     errors,
   });

@@ -134,19 +134,26 @@ export class GatewayTable implements ServiceDirectory {
 
   /**
    * Finds the route for a request. Tries the routes configured for the host, then a service named
-   * by the host (such as NAME.localhost), then the longest wildcard, then the default routes.
+   * by the host (such as NAME.localhost), then the wildcards from the longest, then the default routes.
    */
   findRoute(host: string, path: string, allowsImplicit: () => boolean): Route | null {
-    const own = this.#routeFileByHost.get(host);
-    if (own !== undefined) return matchRoute(own.routes, path);
+    let route = this.#matchHost(host, path);
+    if (route !== undefined) return route;
     const service = inferServiceFromHost(host, this.#deps.domain);
     if (service !== null) return allowsImplicit() ? { service, tag: null } : null;
-    for (let dot = host.indexOf('.'); dot !== -1; dot = host.indexOf('.', dot + 1)) {
-      const wildcard = this.#routeFileByHost.get(wildcardLabel + host.slice(dot));
-      if (wildcard !== undefined) return matchRoute(wildcard.routes, path);
-    }
-    const others = this.#routeFileByHost.get(anyHost);
-    return others === undefined ? null : matchRoute(others.routes, path);
+    for (
+      let dot = host.indexOf('.');
+      dot !== -1 && route === undefined;
+      dot = host.indexOf('.', dot + 1)
+    )
+      route = this.#matchHost(wildcardLabel + host.slice(dot), path);
+    return route === undefined ? (this.#matchHost(anyHost, path) ?? null) : route;
+  }
+
+  /** Returns `null` if the host's file is invalid, because the request may belong to one of its routes. */
+  #matchHost(host: string, path: string): Route | null | undefined {
+    const routes = this.#routeFileByHost.get(host)?.routes;
+    return routes?.size === 0 ? null : routes && (matchRoute(routes, path) ?? undefined);
   }
 
   isRouted(service: string, tag: string | null): boolean {

@@ -38,6 +38,8 @@ export type ZoneDeps = {
   readonly random: () => number;
   /** The largest UDP response. Default: `limits.dnsDatagramBytes`. */
   readonly datagramBytesMax?: number | undefined;
+  /** Keeps the weights effective for clients that reorder the addresses of a response. */
+  readonly answersWithOneAddress?: boolean | undefined;
 };
 
 /** The cached answers for a name, by query type. */
@@ -75,7 +77,10 @@ export class Zone {
     const query = readQuery(message);
     if (query === null) return null;
     const transport = isDatagram ? this.#udpTransport : this.#tcpTransport;
-    const all = this.#resolve(query);
+    const found = this.#resolve(query);
+    const isAddress = query.type === dnsTypes.A || query.type === dnsTypes.AAAA;
+    const all =
+      isAddress && this.#deps.answersWithOneAddress ? found.drawOne(this.#deps.random) : found;
     const sent = all.subsetThatFits(recordCapacity(query, all.answer, transport), client);
     const first = sent.pickFirstRecord(this.#deps.random);
     return writeAnswer(message, query, sent.answer, first, transport, Buffer.allocUnsafe);
@@ -166,7 +171,8 @@ export class Zone {
   ): AnswerSet {
     const endpoints =
       protocol === 'tcp' ? all : this.#endpointsWithTag(service, all, (tag) => tag === protocol);
-    if (endpoints === null) return this.#noSuchName(query);
+    // HAProxy takes an empty response for a failure, and would keep the last instance.
+    if (endpoints === null || endpoints.length === 0) return this.#noSuchName(query);
     return endpointsAnswer(query, this.#deps.domain, {
       service,
       endpoints,

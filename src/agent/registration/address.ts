@@ -18,11 +18,11 @@ import {
 
 /**
  * Parses a service's HOST:PORT from user input. A bare port or a wildcard address means this
- * machine: loopback if `localOnly` is set, and otherwise a wildcard for `followOwnAddress`.
+ * machine: `localHost` if it is given, and otherwise a wildcard for `followOwnAddress`.
  *
  * @throws TypeError that explains what is wrong and what to use instead.
  */
-export function parseServiceAddress(input: string, localOnly = false): string {
+export function parseServiceAddress(input: string, localHost?: string): string {
   const text = trimBlanks(input);
   const invalid = (reason: string): TypeError =>
     new TypeError(
@@ -42,13 +42,32 @@ export function parseServiceAddress(input: string, localOnly = false): string {
   const isPort = /^:?[0-9]+$/.test(text);
   const address = isPort ? `0.0.0.0:${port}` : parseAddress(text);
   if (address === null) throw invalid('use HOST:PORT, or just a port for this machine');
-  if (localOnly && isWildcard(getAddressHost(address))) return `127.0.0.1:${port}`;
+  if (localHost && isWildcard(getAddressHost(address))) return `${localHost}:${port}`;
   const all = listReachableAddresses(address);
   if (all.length === 1) return address;
   throw invalid(`this machine has ${all.length} addresses; use one of them: ${all.join(', ')}`);
 }
 
 const defaultPorts: Readonly<Record<string, string>> = { http: ':80', https: ':443' };
+
+/** Returns the address to check and the one to register, given any --advertise. @throws TypeError. */
+export function parseInstanceAddresses(
+  input: string,
+  advertise: string | undefined,
+): { readonly checkAddress: string; readonly advertisedAddress: string } {
+  if (advertise === undefined) {
+    const address = parseServiceAddress(input);
+    return { checkAddress: address, advertisedAddress: address };
+  }
+  const advertisedAddress = parseAdvertisedAddress(
+    advertise,
+    parseServiceAddress(input, '127.0.0.1'),
+  );
+  const host = getAddressHost(advertisedAddress);
+  // A program may listen on only one of the loopback addresses.
+  const checkAddress = parseServiceAddress(input, isLoopback(host) ? host : '127.0.0.1');
+  return { checkAddress, advertisedAddress };
+}
 
 /** Parses the value of --advertise. The port defaults to that of `hostPort`. @throws TypeError. */
 export function parseAdvertisedAddress(input: string, hostPort: string): string {

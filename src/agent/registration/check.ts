@@ -3,7 +3,12 @@ import { get as getHttps } from 'node:https';
 import { connect, isIP, type Socket } from 'node:net';
 import { limits, trimBlanks, truncateForMessage } from '../../base/index.ts';
 import { maskSecretsInUrl } from '../../core/secrets/index.ts';
-import { getAddressHost, getAddressPort, stripHostBrackets } from '../../io/system/index.ts';
+import {
+  getAddressHost,
+  getAddressPort,
+  isLoopback,
+  stripHostBrackets,
+} from '../../io/system/index.ts';
 import { networkReasons } from '../../io/tls/index.ts';
 import { isOwnAddress } from './address.ts';
 
@@ -79,17 +84,17 @@ export async function runCheck(
   const failure = await attemptCheck(check, address, options);
   if (failure === null) return null;
   const { code, reason: explanation } = failure;
-  if (code !== 'ECONNREFUSED' || !isOwnAddress(address)) return explanation;
+  const host = getAddressHost(address);
+  if (code !== 'ECONNREFUSED' || !(isLoopback(host) || isOwnAddress(address))) return explanation;
   // Add a hint for a service that listens only on loopback, because a manual test on this machine
   // would succeed.
-  const loopbackFailure = await attemptCheck(
-    { kind: 'tcp' },
-    `localhost:${getAddressPort(address)}`,
-    options,
-  );
-  return loopbackFailure === null
-    ? `${explanation}; it listens only on 127.0.0.1, so make it listen on 0.0.0.0`
-    : explanation;
+  for (const other of ['127.0.0.1', '[::1]'].filter((one) => one !== host)) {
+    if (await attemptCheck({ kind: 'tcp' }, `${other}:${getAddressPort(address)}`, options))
+      continue;
+    const wanted = isLoopback(host) ? host : '0.0.0.0';
+    return `${explanation}; it listens only on ${other}, so make it listen on ${wanted}`;
+  }
+  return explanation;
 }
 
 async function attemptCheck(

@@ -4,7 +4,7 @@
 // Both reconnect through `stayConnected`, so they survive outages and the replacement of the
 // cluster.
 
-export { parseAdvertisedAddress, parseServiceAddress } from './address.ts';
+export { parseInstanceAddresses } from './address.ts';
 export type { HealthCheck } from './check.ts';
 export { parseCheck, runCheck } from './check.ts';
 export type { RegisterPlan } from './keep-registered.ts';

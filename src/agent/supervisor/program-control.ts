@@ -19,7 +19,7 @@ import {
 import { adoptProgram, markExitRecorded, type SupervisedProgram, startProgram } from './program.ts';
 import type { RecordFile } from './record.ts';
 import type { RunDirectory } from './run-directory.ts';
-import { hasDrainMarker } from './sockets.ts';
+import { readDrainSigns } from './sockets.ts';
 import type { StallDetector } from './stall-detector.ts';
 import { clearVariablesDigest, type ProgramVariables } from './variables.ts';
 import { supervisorVariables } from './watchdog.ts';
@@ -126,10 +126,12 @@ export class ProgramProcesses implements ProgramControl {
   async awaitRequests(signal: AbortSignal): Promise<void> {
     const { port } = this.#options;
     // A read of a changing table can skip a row, and a gateway may be opening its marker again.
-    for (let missCount = 0, delayMs = 0; port !== null && missCount < 2 && !signal.aborted; ) {
+    for (let readsLeft = 2, delayMs = 0; port !== null && readsLeft > 0 && !signal.aborted; ) {
       await sleep(delayMs);
-      if (await hasDrainMarker(port)) [missCount, delayMs] = [0, drainPollMs];
-      else missCount++;
+      const { hasMarker, hasQueue } = await readDrainSigns(port);
+      if (hasMarker || hasQueue) delayMs = drainPollMs;
+      // A full queue keeps the marker out, so its next attempt needs time once the queue is empty.
+      readsLeft = Math.max(readsLeft - 1, hasQueue ? 4 : 0, hasMarker ? 2 : 0);
     }
   }
 

@@ -7,16 +7,22 @@ type SelectInode = (fields: readonly string[]) => string | undefined;
 
 const parsePort = (address: string): number => Number.parseInt(address.split(':')[1] ?? '', 16);
 
-/** Returns true if a gateway signals that it has requests in flight at `port`. */
-export async function hasDrainMarker(port: number): Promise<boolean> {
-  const markers = await tcpSockets(([, local = '', remote = '', state, , , , , , inode]) => {
+/** ESTABLISHED, SYN_RECV (with TCP_DEFER_ACCEPT), and the two states in which only the server has closed. */
+const markerStates = new Set(['01', '03', '04', '05']);
+
+/** Returns whether a gateway signals requests in flight at `port`, and whether connections wait to be accepted there. */
+export async function readDrainSigns(
+  port: number,
+): Promise<{ hasMarker: boolean; hasQueue: boolean }> {
+  const signs = { hasMarker: false, hasQueue: false };
+  await tcpSockets(([, local = '', remote = '', state = '', queues = '']) => {
+    if (parsePort(local) !== port) return undefined;
     const index = parsePort(remote) - drainMarkerPorts.first;
-    // With TCP_DEFER_ACCEPT, a connection without data stays in SYN_RECV.
-    const isOpen = state === '01' || state === '03';
-    const isMarker = index >= 0 && index < drainMarkerPorts.count;
-    return isOpen && isMarker && parsePort(local) === port ? inode : undefined;
+    signs.hasMarker ||= markerStates.has(state) && index >= 0 && index < drainMarkerPorts.count;
+    signs.hasQueue ||= state === '0A' && !queues.endsWith(':00000000');
+    return undefined;
   });
-  return markers.length > 0;
+  return signs;
 }
 
 /** Returns the listening sockets on `port`, or on any port if it is `null`. */

@@ -18,6 +18,7 @@ type GatewayOptions = {
   readonly implicit: readonly string[];
   readonly accessLog?: string;
   readonly dns: readonly string[];
+  readonly dnsOneAddress?: boolean;
   readonly dnsUdpSize?: string;
   readonly table?: string;
   readonly domain?: string;
@@ -42,6 +43,7 @@ export const gateway: Action<GatewayOptions> = async ({
     accessLog: options.accessLog ?? null,
     dnsAddresses: options.dns,
     dnsDatagramBytes: parseDatagramBytes(options),
+    answersWithOneAddress: options.dnsOneAddress === true,
     tableFile: options.table ?? defaultTableFile(terminal.env),
     adminAddress,
     allowsAdminPortFallback: options.admin === undefined,
@@ -87,13 +89,10 @@ function parseTlsOptions(options: Context['options']) {
 
 function parseDatagramBytes(options: Context['options']): number {
   const text = options.dnsUdpSize;
+  const flag = text === undefined ? options.dnsOneAddress && '--dns-one-address' : '--dns-udp-size';
+  if (flag && options.dns.length === 0)
+    throw new CliError(`Error: ${flag} needs --dns, such as --dns 127.0.0.1:8053`, status.usage);
   if (text === undefined) return limits.dnsDatagramBytes;
-  if (options.dns.length === 0) {
-    throw new CliError(
-      'Error: --dns-udp-size needs --dns, such as --dns 127.0.0.1:8053',
-      status.usage,
-    );
-  }
   const bytes = /^[0-9]+$/.test(text) ? Number(text) : 0;
   if (bytes >= 512 && bytes <= limits.dnsDatagramBytesMax) return bytes;
   const expected = `expected a number from 512 to ${limits.dnsDatagramBytesMax}, such as 8192`;

@@ -17,9 +17,7 @@ export const register: Action<RegisterOptions> = async (context, [service = '', 
   const registrar = await import('../../agent/registration/index.ts');
   const plan = await withUsageErrors(async () => {
     const given = context.options.advertise;
-    const checkAddress = registrar.parseServiceAddress(address, given !== undefined);
-    const advertisedAddress =
-      given === undefined ? checkAddress : registrar.parseAdvertisedAddress(given, checkAddress);
+    const { advertisedAddress, checkAddress } = registrar.parseInstanceAddresses(address, given);
     const { check } = await parseChecks(context.options, 'tcp', '.');
     const instance = parseInstanceOptions(
       context,

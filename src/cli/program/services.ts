@@ -89,7 +89,7 @@ Exit status 1 if the service or instance does not exist.`)
     .summary('route requests for a host and path to a service')
     .description(`Sets the service to which "doozer gateway" forwards requests for a host, or for a path prefix on that host. The longest
 prefix wins; "/api" matches /api and /api/x, but not /apix. The host "*.shop.example" matches every name below
-shop.example that has no routes, and "-" matches all remaining hosts.
+shop.example, and "-" matches every host. They get the requests that no more specific route matches.
 
   doozer route shop.example web            routes the whole host
   doozer route shop.example/api api        routes one path prefix
@@ -167,6 +167,10 @@ gives all its clients its own address, so never allow that address. If one runs 
       'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
       collect,
       [],
+    )
+    .option(
+      '--dns-one-address',
+      "answer each query for a service's addresses with one, drawn by weight; for clients that sort them, such as glibc",
     )
     .option(
       '--dns-udp-size <bytes>',

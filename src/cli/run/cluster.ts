@@ -112,14 +112,10 @@ export async function checkCluster({
 }
 
 async function parseService(context: RunContext, name: string, port: string) {
-  const { parseAdvertisedAddress, parseServiceAddress } = await import(
-    '../../agent/registration/index.ts'
-  );
+  const { parseInstanceAddresses } = await import('../../agent/registration/index.ts');
   const given = context.options.advertise;
   return withUsageErrors(async () => {
-    const checkAddress = parseServiceAddress(port, given !== undefined);
-    const advertisedAddress =
-      given === undefined ? checkAddress : parseAdvertisedAddress(given, checkAddress);
+    const { advertisedAddress, checkAddress } = parseInstanceAddresses(port, given);
     const ports = context.options.port.filter((one) => one.includes('='));
     const instance = parseInstanceOptions(context, name, advertisedAddress, ports);
     return { service: name, checkAddress, advertisedAddress, instance };

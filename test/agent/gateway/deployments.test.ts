@@ -4,8 +4,9 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { hasDrainMarker } from '../../../src/agent/supervisor/sockets.ts';
+import { readDrainSigns } from '../../../src/agent/supervisor/sockets.ts';
 import { until } from '../../support/until.ts';
 import { createDeployment, get, open, portOf, server, stopProcess } from './support/processes.ts';
 
@@ -126,10 +127,63 @@ describe.runIf(hasProc).concurrent('a restart', () => {
     post.sent.write('first');
     await until(() => web.out.includes('got /order'));
     const restart = run('--restart');
-    await until(() => hasDrainMarker(port));
+    await until(async () => (await readDrainSigns(port)).hasMarker);
     // The client is slower than the second for which a stop is announced.
     setTimeout(() => post.sent.end('last'), 3000);
     expect([await post.result, (await restart).code]).toEqual(['200 web', 0]);
+  });
+
+  it.for([
+    ['is at its limit of connections', 'server.maxConnections = 1;', 1],
+    ['has a full accept queue', '', 6],
+  ])('waits for the requests at a server that %s', async ([, setUp, count], context) => {
+    const { addresses, http, list, machine, passing, run, supervise } =
+      await createDeployment(context);
+    // Like a synchronous worker, it accepts nothing during a request.
+    const code = `const server = http.createServer((request, response) => {
+        console.log('got it');
+        const isDue = () => fs.existsSync('go');
+        if (${count} > 1) while (!isDue()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+        const timer = setInterval(() => isDue() && (clearInterval(timer), response.end('done')), 20);
+      }).listen({ port: ${portOf(addresses[0])}, host: '127.0.0.1', backlog: ${count - 2} }, () => fs.writeFileSync('up', '1')); ${setUp}`;
+    const options = ['--check', 'cmd:test -s up', '--drain', '1h', '--stop-time', '3h'];
+    const web = supervise(
+      addresses[0],
+      [process.execPath, '-e', code.replace('backlog: -1', '')],
+      ...options,
+    );
+    await passing(1);
+    const post = () => {
+      const { result, sent } = open(http, '/', { method: 'POST' });
+      sent.end('order');
+      return result;
+    };
+    const results = [post()];
+    await until(() => web.out.includes('got it'));
+    while (results.length < count) results.push(post());
+    await until(
+      async () => count === 1 || (await readDrainSigns(Number(portOf(addresses[0])))).hasQueue,
+    );
+    const restart = run('--restart');
+    await until(async () => (await list())[0]?.instance.state === 'draining');
+    // Longer than the second for which a stop is announced.
+    setTimeout(() => writeFileSync(machine.path('go'), ''), 3000);
+    expect(await Promise.all(results)).toEqual(Array(count).fill('200 done'));
+    expect((await restart).code).toBe(0);
+  });
+
+  it('of a program that listens on ::1 checks that address', async (context) => {
+    if (
+      !Object.values(networkInterfaces())
+        .flat()
+        .some(({ address }) => address === '::1')
+    )
+      context.skip();
+    const { addresses, http, passing, run, supervise } = await createDeployment(context);
+    const program = server('web', addresses[0]).map((word) => word.replace('127.0.0.1', '::1'));
+    supervise(addresses[0], program, '--advertise', '[::1]');
+    await passing(1);
+    expect([(await run('--restart')).code, await get(http)]).toEqual([0, '200 web']);
   });
 
   it('of a process with two names logs no error', async (context) => {

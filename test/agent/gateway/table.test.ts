@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
+import { wildcardLabel } from '../../../src/core/services/index.ts';
 import { cluster, createTable, createWalkedFile } from './support/tables.ts';
 
 const web = { address: '10.0.0.5:80' };
@@ -21,6 +22,17 @@ test("routes by the host's own routes, then by service name, then by the default
     service: 'other',
     tag: null,
   });
+});
+
+test('leaves the paths that a host does not route to its wildcards and the default', () => {
+  const { table } = createTable({
+    '/route/www.shop.example': { '/.well-known/acme-challenge': 'acme' },
+    [`/route/${wildcardLabel}.shop.example`]: { '/app': 'shop' },
+    '/route/-': { '/': 'other' },
+  });
+  const paths = ['/.well-known/acme-challenge/1', '/app/cart', '/'];
+  const services = paths.map((path) => table.findRoute('www.shop.example', path)?.service);
+  expect(services).toEqual(['acme', 'shop', 'other']);
 });
 
 test('logs invalid routes and does not route their host', () => {

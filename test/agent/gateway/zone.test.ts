@@ -51,7 +51,7 @@ test.each([
   ['_other._tcp.web.service.doozer', 'SRV', 'NXDOMAIN', []],
   ['_db._tcp.service.doozer', 'SRV', 'NOERROR', ['SRV 25600 5432 one.db.service.doozer']],
   ['_db._tcp.service.doozer', 'A', 'NOERROR', []],
-  ['_off._tcp.service.doozer', 'SRV', 'NOERROR', []],
+  ['_off._tcp.service.doozer', 'SRV', 'NXDOMAIN', []],
   ['_tcp.service.doozer', 'SRV', 'NOERROR', []],
   ['_none._tcp.service.doozer', 'SRV', 'NXDOMAIN', []],
   ['db._tcp.service.doozer', 'SRV', 'NXDOMAIN', []],

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import {
   parseAdvertisedAddress,
   parseServiceAddress,
-} from '../../../src/agent/registration/index.ts';
+} from '../../../src/agent/registration/address.ts';
 import { followOwnAddress, listReachableAddresses } from '../../../src/io/system/index.ts';
 
 describe('the address of a service', () => {
@@ -15,7 +15,7 @@ describe('the address of a service', () => {
   });
 
   it.each(['8080', ':8080', '0.0.0.0:8080', '[::]:8080'])('%s means this machine', (input) => {
-    expect(parseServiceAddress(input, true)).toBe('127.0.0.1:8080');
+    expect(parseServiceAddress(input, '127.0.0.1')).toBe('127.0.0.1:8080');
     const all = listReachableAddresses('0.0.0.0:8080');
     if (all.length === 1) expect(followOwnAddress(parseServiceAddress(input))()).toBe(all[0]);
     else expect(() => parseServiceAddress(input)).toThrow('use one of them');

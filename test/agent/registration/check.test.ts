@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { monitorHealth, parseCheck, runCheck } from '../../../src/agent/registration/index.ts';
 import {
@@ -108,6 +109,15 @@ describe('runCheck()', () => {
     expect(await runCheck({ kind: 'http', path: '/' }, formatHostPort(own ?? '', port))).toBe(
       'GET /: connection refused; it listens only on 127.0.0.1, so make it listen on 0.0.0.0',
     );
+  });
+
+  const hasIpv6 = Object.values(networkInterfaces())
+    .flat()
+    .some(({ address }) => address === '::1');
+  it.runIf(hasIpv6)('names the other loopback address if the service listens there', async () => {
+    const port = getAddressPort(await httpService((_, response) => response.end()));
+    const reason = await runCheck({ kind: 'tcp' }, `[::1]:${port}`);
+    expect(reason).toContain('it listens only on 127.0.0.1, so make it listen on [::1]');
   });
 
   it('fails for a service that speaks another protocol or closes the connection', async () => {

@@ -282,18 +282,22 @@ export class Exchange implements ConnectionUser {
     const { request, service, timeouts } = this.#deps;
     const [instance, wasReused] = [this.#instance, this.#isConnectionReused];
     const wasSent = this.#requestProgress !== 'nothing';
+    // A healthy server may close the connection to refuse an upload.
+    const isUploading = wasSent && this.#body !== null && this.#connection?.isRequestIncomplete;
+    const isFault = isUploading !== true || error instanceof InvalidResponse;
     this.#abortAttempt();
     if (this.#responseProgress === 'all') return discardRemainingBody(request, timeouts.restMs);
     if (instance === null) return;
     if (this.#responseProgress === 'head') {
-      service.recordFailure(instance, false, 'the response was truncated');
+      if (isFault) service.recordFailure(instance, false, 'the response was truncated');
       return this.#relay.abort();
     }
     // An interim response may precede the failure in the same read.
     this.#relay.flush();
     // The instance may just have closed an idle pooled connection, which is not a fault.
     if (wasReused) this.#triedInstances.delete(instance);
-    else if (!instance.isDeregistered) service.recordFailure(instance, !wasSent, error.message);
+    else if (isFault && !instance.isDeregistered)
+      service.recordFailure(instance, !wasSent, error.message);
     if (getErrorCode(error) === 'ECONNREFUSED') service.reportRefusal(instance);
     if (!wasSent) return this.#tryNextInstance();
     if (!this.#canRetry() || !service.tryChargeRetry()) {

@@ -1,4 +1,6 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { systemErrorCode } from '../../../io/system/index.ts';
+import { InstanceSocket } from './instance-socket.ts';
 import {
   fieldValue,
   type InstanceResponse,
@@ -51,6 +53,8 @@ export class InstanceConnection {
   #mayReuse = false;
   #isRequestEnded = false;
   #isClosed = false;
+  /** The code of the first failed write, after which the rest of the request is discarded. */
+  #writeErrorCode: string | null = null;
   readonly #onData = (chunk: Buffer): void => this.#onRead(chunk, chunk.length);
   readonly #listener: ResponseListener = {
     onInterim: (response) => this.#user?.onInterim(response),
@@ -71,8 +75,9 @@ export class InstanceConnection {
     const reading = isStream ? {} : { onread: { buffer: readBuffer, callback } };
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: 1000 };
     // After an upgrade, each direction ends separately.
-    const options = { host, port, noDelay: true, allowHalfOpen: isStream };
-    const socket = connect({ ...options, ...keepAlive, ...reading });
+    const options = { noDelay: true, allowHalfOpen: isStream, ...keepAlive, ...reading };
+    const socket = new InstanceSocket(options, (error) => this.#awaitsResponseDespite(error));
+    socket.connect({ host, port });
     this.socket = socket;
     if (isStream) socket.on('data', this.#onData);
     socket.on('connect', () => this.#runCatching(() => this.#user?.onConnect()));
@@ -85,6 +90,11 @@ export class InstanceConnection {
   get hasFiniteRequest(): boolean {
     const type = fieldValue(this.#response?.rawHeaders ?? [], 'content-type') ?? '';
     return this.#user !== null && !/^text\/event-stream/i.test(type);
+  }
+
+  /** True if a part of the request has not reached the instance. */
+  get isRequestIncomplete(): boolean {
+    return !this.#isRequestEnded || this.#writeErrorCode !== null || this.socket.writableLength > 0;
   }
 
   /** Reserves the connection. Until `startRequest`, any input fails it. */
@@ -126,6 +136,14 @@ export class InstanceConnection {
   #closeAfterWriting(): void {
     this.#detach();
     this.socket.destroySoon();
+  }
+
+  #awaitsResponseDespite(error: Error): boolean {
+    const code = systemErrorCode(error);
+    if (this.#parser === null || (code !== 'EPIPE' && code !== 'ECONNRESET')) return false;
+    this.#writeErrorCode ??= code;
+    this.#mayReuse = false;
+    return true;
   }
 
   #runCatching(task: () => void): void {
@@ -174,7 +192,9 @@ export class InstanceConnection {
   }
 
   #onEndOfInput(): void {
-    if (this.#parser?.endsAtClose === true) this.#onResponseEnd(this.#parser, false);
+    // A write has consumed the reset, which would otherwise have failed this read.
+    const wasReset = this.#writeErrorCode === 'ECONNRESET';
+    if (this.#parser?.endsAtClose === true && !wasReset) this.#onResponseEnd(this.#parser, false);
     else this.#fail(new Error('the instance closed the connection'));
   }
 
