@@ -51,7 +51,7 @@ for (const name of Object.keys(env))
 async function readSecretParameter() {
   const loader = pathToFileURL(join(top, 'dist/src/cli/doozerd/load-settings.js'));
   const { loadSettings } = await import(loader.href);
-  const settings = await loadSettings({ given: [] }, { env, printError: () => {} }, ['secret']);
+  const settings = await loadSettings([], { env, printError: () => {} }, ['secret']);
   const secret = settings.get('secret')?.values.at(-1);
   return secret ? `&sk=${encodeURIComponent(secret)}` : '';
 }
