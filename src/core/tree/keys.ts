@@ -105,10 +105,10 @@ export function extractKeySpaces(state: KeySpaceState): KeySpaceState {
 /** Returns the names of the spaces that issue no keys until an operator sets their start. */
 export function listKeySpacesOnHold(state: KeySpaceState): string[] {
   const held: string[] = [];
+  if (state.files.get(keysOnHoldFile) === undefined) return held;
   for (const [path, { body }] of keyFiles(state)) {
-    const space = parseKeySpace(body);
-    if (space !== null && space.form !== 'uuid' && isKeySpaceOnHold(state, path))
-      held.push(baseName(path));
+    const space = isKeySpaceOnHold(state, path) ? parseKeySpace(body) : null;
+    if (space !== null && space.form !== 'uuid') held.push(baseName(path));
   }
   return held;
 }

@@ -1,5 +1,6 @@
 import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../../base/index.ts';
 import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
+import { listKeySpacesOnHold } from '../../../../core/tree/index.ts';
 import { repeat } from '../../../../io/async/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
@@ -32,6 +33,7 @@ export const nodeAlarmNames = [
   'disk-slow',
   'etcd-mirror-behind',
   'keys-not-backed-up',
+  'keys-on-hold',
   'older-copy',
   'start-unconfirmed',
   'state-differs',
@@ -102,6 +104,7 @@ export class AlarmMonitor {
       ...checkDigests(status),
       ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, raiseAfterMs: 0 })),
       ...checkKeyBackup(status),
+      ...(status.raft.role === 'leader' ? checkHeldKeys(listKeySpacesOnHold(state)) : []),
       ...checkValues(status, getAdvice(host.program)),
       ...checkLocalNode(status, host),
       ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
@@ -206,6 +209,19 @@ function checkKeyBackup({ keysAtRisk }: NodeStatus): readonly AlarmCondition[] {
   const next = 'repair the backup: `doozer backup status`';
   return redact(
     createCondition('keys-not-backed-up', formatCause(`"${space}"`), next),
+    formatCause('a key space'),
+  );
+}
+
+function checkHeldKeys([first, ...others]: readonly string[]): readonly AlarmCondition[] {
+  if (first === undefined) return [];
+  const formatCause = (subject: string): string =>
+    `keys of ${subject} are on hold, because another cluster may issue the same ones`;
+  const subject = `"${first}"${others.length > 0 ? ` and ${others.length} more` : ''}`;
+  const next =
+    'list the spaces with `doozer keys`; resume each one that is held, beyond the keys of every other cluster, as `doozer help keys` explains for --begin';
+  return redact(
+    createCondition('keys-on-hold', formatCause(subject), next),
     formatCause('a key space'),
   );
 }
