@@ -10,12 +10,7 @@ import type { ClusterEvaluation } from '../core/health/index.ts';
 import { compileGlob } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
 import type { Host, Logger, LogStore, PeerLinks } from '../io/interfaces/index.ts';
-import {
-  type Copier,
-  type CopyReport,
-  knowsSuccessor,
-  lacksOwnHistory,
-} from '../server/backup/index.ts';
+import type { Copier, CopyReport } from '../server/backup/index.ts';
 import {
   type Environment,
   type HostNetwork,
@@ -23,7 +18,7 @@ import {
   type InstanceDeps,
   type InstanceEnd,
   type InstanceOptions,
-  type NodeInstance,
+  NodeInstance,
   ReplicaInstance,
   startNodeInstance,
 } from '../server/lifecycle/index.ts';
@@ -298,7 +293,7 @@ export class Machine {
         const instance = await (isReplica ? ReplicaInstance.start(deps) : startNodeInstance(deps));
         if (this.#process !== process) return;
         this.#instance = instance;
-        sidecar?.copier.start();
+        if (instance instanceof NodeInstance) sidecar?.copier.start(instance.conflictKeeper.record);
         const end: InstanceEnd = await instance.ended;
         if (end.kind === 'removed' && this.#observedInstance !== null) {
           this.#deps.observer.onDataSetAside(this.#observedInstance.instanceId);
@@ -329,13 +324,7 @@ export class Machine {
         connectClient(net, process, prng, { ...clientOptions, secret: options.secrets.rw }),
       logger: this.#createLogger(process),
       onReport: (report) => {
-        if (knowsSuccessor(report))
-          this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(
-          report.progress,
-          lacksOwnHistory(report),
-          report.isStoreAway,
-        );
+        if (this.#instance instanceof NodeInstance) this.#instance.conflictKeeper.onReport(report);
         onCopyReport(report);
       },
     });

@@ -13,7 +13,7 @@ import { applyNote, type Note, type OpenNote, toNote } from './history/notes.ts'
 import { claimName, outcomeName } from './names.ts';
 import { recordObjection } from './objections.ts';
 import { seal } from './seal.ts';
-import type { CopyReport } from './types.ts';
+import type { CopyReport, Successor } from './types.ts';
 
 /** Tries to claim an epoch. @returns the winning claim, which may be another node's. */
 export async function claimEpoch(backupStore: BackupStore, claim: EpochClaim): Promise<EpochClaim> {
@@ -88,43 +88,72 @@ const keyOption = (key: BackupStore['key']): string[] =>
  * Epochs up to this one are already decided and are not read again, so that a running member can
  * object to a new claim in time.
  */
-export type SettledEpochs = { throughEpoch: number; openNote: OpenNote | null };
+export type SettledEpochs = { readonly throughEpoch: number; readonly openNote: OpenNote | null };
+
+export const noneSettled = ({ epoch }: Lineage): SettledEpochs => ({
+  throughEpoch: epoch,
+  openNote: null,
+});
+
+/** The claims after a cluster's epoch. */
+export type Claims = {
+  readonly from: SettledEpochs;
+  /** True if a rollback of the store has taken back the last claim of `from`. */
+  readonly hasLostClaims: boolean;
+  readonly settled: SettledEpochs;
+  /** The latest epoch that has started. */
+  readonly successor: Successor | null;
+};
 
 type SuccessorSearchDeps = BackupStore & { readonly logger: Logger };
 
 /**
- * Returns the claim of the latest started epoch after `past`, or `null` if there is none. The
- * caller is a running member, so this also abandons undecided claims that were not forced: the
- * nodes that made them wrongly assumed that the cluster was dead.
+ * Reads the claims that follow `from`. The caller is a running member, so this also abandons undecided
+ * claims that were not forced: the nodes that made them wrongly assumed that the cluster was dead.
  */
-export async function findSuccessor(
-  backupStore: SuccessorSearchDeps,
-  { clusterId }: Lineage,
-  past: SettledEpochs,
+export async function readClaims(
+  deps: SuccessorSearchDeps,
+  lineage: Lineage,
+  from = noneSettled(lineage),
   mayObject = true,
-): Promise<EpochClaim | null> {
-  let epoch = past.throughEpoch + 1;
-  let successor: EpochClaim | null = null;
+): Promise<Claims> {
+  const hasLostClaims = !(await isStillSettled(deps, lineage, from));
+  let settled = hasLostClaims ? noneSettled(lineage) : from;
+  let epoch = settled.throughEpoch + 1;
+  let successor: Successor | null = null;
   // After a restart there may be thousands of abandoned epochs to read, so the batch size doubles.
   for (let batchSize = 1; ; batchSize = Math.min(2 * batchSize, concurrentReadsMax)) {
-    const batch = Array.from({ length: batchSize }, (_, i) => epoch + i);
-    for (const found of await Promise.all(
-      batch.map((each) => readEpoch(backupStore, clusterId, each)),
-    )) {
-      if (found === null) return successor;
+    const batch = Array.from({ length: batchSize }, (_, i) =>
+      readEpoch(deps, lineage.clusterId, epoch + i),
+    );
+    for (const found of await Promise.all(batch)) {
+      if (found === null) return { from, hasLostClaims, settled, successor };
       const { claim } = found;
       // Once a successor cluster is found, any later claims are left for that cluster to decide.
       const isOpen =
         mayObject && successor === null && found.state === 'claimed' && !claim.isForced;
-      const state = isOpen ? await objectTo(backupStore, claim) : found.state;
-      if (state === 'begun') successor = claim;
-      if (state === 'given up' && epoch === past.throughEpoch + 1) {
-        past.throughEpoch = epoch;
-        past.openNote = applyNote(past.openNote, claim);
-      }
+      const state = isOpen ? await objectTo(deps, claim) : found.state;
+      if (state === 'begun') successor = { epoch, address: claim.address };
+      if (state === 'given up' && epoch === settled.throughEpoch + 1)
+        settled = { throughEpoch: epoch, openNote: applyNote(settled.openNote, claim) };
       epoch++;
     }
   }
+}
+
+async function isStillSettled(
+  backupStore: BackupStore,
+  { clusterId, epoch: own }: Lineage,
+  { throughEpoch, openNote }: SettledEpochs,
+): Promise<boolean> {
+  // The refused claimant may have taken that number again.
+  const isAbandoned = async (epoch: number) =>
+    epoch === own || (await readEpochState(backupStore, { clusterId, epoch })) === 'given up';
+  if (!(await isAbandoned(throughEpoch))) return false;
+  if (openNote === null || throughEpoch === own) return true;
+  // After the rollback, a member may have written the note's outcome again, or a refused copy the whole note.
+  const note = await backupStore.store.read(claimName(clusterId, throughEpoch));
+  return note !== null && isAbandoned(throughEpoch - 1);
 }
 
 async function objectTo(
@@ -150,28 +179,17 @@ async function readEpoch(backupStore: BackupStore, clusterId: ClusterId, epoch: 
   return claim && { claim, state: await readEpochState(backupStore, claim.lineage) };
 }
 
-/**
- * Like `findSuccessor`, with an explanation for the operator.
- *
- * @param known  an earlier result. Its writes and keys remain, even if the store loses its epoch.
- */
-export async function describeSuccessor(
-  backupStore: SuccessorSearchDeps,
+/** Explains a successor to the operator. */
+export function describeSuccessor(
+  backupStore: BackupStore,
   clusterName: string,
-  lineage: Lineage,
-  past: SettledEpochs = { throughEpoch: lineage.epoch, openNote: null },
-  known: CopyReport['successor'] = null,
-): Promise<CopyReport['successor']> {
-  const successor = await findSuccessor(backupStore, lineage, past, known === null);
-  if (known !== null && (successor?.lineage.epoch ?? 0) < known.epoch) {
-    const why = `cluster "${clusterName}" has a successor, started at ${known.address}, which the store has lost; ${lostSuccessorRemedy}`;
-    return { ...known, why };
-  }
-  if (successor === null) return null;
-  const { address } = successor;
-  const { epoch } = successor.lineage;
+  { address, epoch, isLost }: Successor,
+): NonNullable<CopyReport['successor']> {
   // The store may lose the successor before the operator runs the command.
   const command = forceEpochCommand(backupStore, '--after-epoch', String(epoch));
-  const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, and on one run ${command}; ${restartSteps}`;
-  return { epoch, address, why: reason };
+  const advice = isLost
+    ? `, which the store has lost; ${lostSuccessorRemedy}`
+    : `; to keep this cluster instead, stop the successor and all nodes of this cluster, and on one run ${command}; ${restartSteps}`;
+  const why = `cluster "${clusterName}" has a successor, started at ${address}${advice}`;
+  return { epoch, address, why };
 }

@@ -30,7 +30,7 @@ export { Copier } from './copier.ts';
 export { restoreClusterWhenStored } from './deferred-revisions.ts';
 export { encryptObject, unencryptedObjects } from './encrypt.ts';
 export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
-export { addNote, claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
+export { addNote, claimEpoch, describeSuccessor, readClaims, restoreCommand } from './epochs.ts';
 export { type StoredFile, walkRestoredFiles } from './files.ts';
 export { type KnownEpochs, type OwnLog, readKnownEpochs } from './history/known-epochs.ts';
 export { findOpenNote, noteMeanings, toNote } from './history/notes.ts';
@@ -68,5 +68,11 @@ export {
   startNextEpoch,
   startNextEpochUnattended,
 } from './successor.ts';
-export type { CopierReport, CopyReport, NodeLog, VerificationReport } from './types.ts';
+export type {
+  ConflictRecord,
+  CopierReport,
+  CopyReport,
+  NodeLog,
+  VerificationReport,
+} from './types.ts';
 export { knowsSuccessor, lacksOwnHistory } from './types.ts';

@@ -1,6 +1,8 @@
 import type { Lineage } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
+import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import type { BackupProgress, ClockPair, Increment } from '../../protocol/index.ts';
+import type { BackupStore } from './catalogue.ts';
 
 /** A node's response to a log read. See `entries` in the client library. */
 export type LogResponse = {
@@ -31,6 +33,23 @@ export type NodeLog = {
   }) => Promise<{ readonly bytes: number; readonly pieces: AsyncIterable<Uint8Array> }>;
 };
 
+export type CopierDeps = BackupStore & {
+  readonly node: NodeLog;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns the wall time in ms since 1970. */
+  readonly wallMs: () => number;
+  /**
+   * The longest period of writes that can be lost if the whole cluster is lost, provided that an
+   * upload takes less than half this time.
+   */
+  readonly uploadIntervalMs: number;
+  /** The node's address, for display. */
+  readonly address: string;
+  /** Called with each new report. */
+  readonly onReport: (report: CopyReport) => void;
+};
+
 /**
  * A reason why the store may not have the cluster's latest history. Of two clusters with one epoch,
  * one is `stored` and the other `diverged`.
@@ -39,6 +58,21 @@ export type HistoryConflict = {
   readonly kind: 'diverged' | 'stored' | 'retired';
   readonly cause: string;
   readonly next: string;
+};
+
+/** A later epoch that has started. `isLost` is set if the store no longer has it. */
+export type Successor = {
+  readonly epoch: number;
+  readonly address: string;
+  readonly isLost?: true;
+};
+
+/** A conflict that a node records, because a rollback of the store would erase its evidence. */
+export type ConflictRecord = {
+  readonly lineage: Lineage;
+  readonly clusterName: string;
+  readonly fork: string | null;
+  readonly successor: Successor | null;
 };
 
 /** The state of the upload. */
@@ -64,6 +98,8 @@ export type CopyReport = {
     readonly why: string;
   } | null;
   readonly conflict: HistoryConflict | null;
+  /** Absent if the copier could not start. */
+  readonly record?: ConflictRecord | null;
   /** Set if the store fails, or does not respond to the first request. */
   readonly isStoreAway?: true;
   /** Set if the backup works, but its set-up cannot survive some failure. */

@@ -1,5 +1,5 @@
 // Entry point of the copier process, which runs beside a node. It has no state of its own: after a
-// restart it requests from the node whatever it has not stored yet.
+// restart the node supplies its recorded conflict, and whatever is not stored yet.
 import { writeFileSync } from 'node:fs';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { TlsTexts } from '../../io/interfaces/index.ts';
@@ -117,7 +117,7 @@ async function startCopier(
     runMaintenance: (turn, signal) =>
       forkMaintenance({ ...orders, tls: tls() }, turn, { signal, logger }),
   });
-  copier.start();
+  copier.start(orders.conflict);
   maintenanceScheduler.start();
   return { copier, maintenanceScheduler };
 }

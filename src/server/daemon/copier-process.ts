@@ -5,6 +5,7 @@ import type { Alarms } from '../../core/health/index.ts';
 import type { Clock, Logger, Timer, TlsTexts } from '../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../protocol/index.ts';
 import {
+  type ConflictRecord,
   type CopierReport,
   knowsSuccessor,
   type MaintenanceRequest,
@@ -29,6 +30,7 @@ export type CopierConfig = {
   readonly logFormat?: 'etcd-json';
   /** `null` for plain TCP. */
   readonly tls: TlsTexts | null;
+  readonly conflict: ConflictRecord | null;
 };
 
 export type MessageToCopier =

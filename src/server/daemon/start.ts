@@ -19,7 +19,6 @@ import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import { ConnectionLimiter } from '../api/listeners/index.ts';
 import { WebListener } from '../api/web/listener/index.ts';
-import { knowsSuccessor, lacksOwnHistory } from '../backup/index.ts';
 import {
   checkEtcdSource,
   type InstanceDeps,
@@ -413,6 +412,8 @@ class RunningDaemon implements Daemon {
     if (backup === undefined) return null;
     this.#host.backupHealth = initialBackupHealth;
     const certificates = this.#tls.main?.certificates;
+    const getKeeper = () =>
+      this.#instance instanceof NodeInstance ? this.#instance.conflictKeeper : null;
     const copier = new CopierProcess({
       getConfig: () => ({
         backup,
@@ -424,20 +425,14 @@ class RunningDaemon implements Daemon {
         logLevel: this.#logger.level,
         ...(logFormat === 'etcd-json' && { logFormat }),
         tls: certificates?.getDialCertificates() ?? null,
+        conflict: getKeeper()?.record ?? null,
       }),
       alarms: this.#host.alarms,
       clock: systemClock(),
       logger: this.#logger,
       ...(this.#options.writeLog && { onLogLine: this.#logger.output.writeLine }),
       onReport: (message) => {
-        const { report } = message;
-        if (knowsSuccessor(report))
-          this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(
-          report.progress,
-          lacksOwnHistory(report),
-          report.isStoreAway,
-        );
+        getKeeper()?.onReport(message.report);
         this.#host.backupHealth = toBackupHealth(message, this.#host.backupHealth);
       },
     });

@@ -3,7 +3,7 @@
 import { ClusterError, getAdvice, type Lineage, limits, quoteForShell } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
-import { describeSuccessor } from '../backup/index.ts';
+import { describeSuccessor, readClaims } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
 import { shouldGiveWay } from './bootstrap/absent-seeds.ts';
 import { type DialTarget, lookUp, toDialTargets } from './host-names.ts';
@@ -107,12 +107,10 @@ export async function checkForSuccessor(
 ): Promise<void> {
   if (env.backup === undefined) return;
   try {
-    const successor = await describeSuccessor(
-      { ...(await env.backup.openStore()), logger },
-      options.clusterName,
-      lineage,
-    );
-    if (successor !== null) node.setSuperseded(successor.why);
+    const store = await env.backup.openStore();
+    const { successor } = await readClaims({ ...store, logger }, lineage);
+    if (successor !== null)
+      node.setSuperseded(describeSuccessor(store, options.clusterName, successor).why);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     logger.debug({ error: error.message }, 'failed to check the backup store for a successor');

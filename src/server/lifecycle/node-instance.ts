@@ -32,6 +32,7 @@ import {
   createServer,
   isSecretOptional,
 } from './common-parts.ts';
+import { ConflictKeeper } from './conflict-keeper.ts';
 import { handOver } from './hand-over.ts';
 import { createAddressExpander } from './host-names.ts';
 import { InstanceShell } from './instance-shell.ts';
@@ -78,6 +79,7 @@ export class NodeInstance {
   readonly #links: PeerLinks;
   readonly #common: CommonParts;
   readonly server: Server;
+  readonly conflictKeeper: ConflictKeeper;
   readonly #membershipController: MembershipController;
   readonly #nodeFilePublisher: NodeFilePublisher;
   readonly #etcdEnabler: EtcdEnabler | null;
@@ -119,13 +121,21 @@ export class NodeInstance {
     const log = env.observeLog?.(store.log, identity) ?? store.log;
     const node = shell.addPart(this.#createNode({ ...store, log }, loaded));
     this.#node = node;
+    const getLineage = () => this.#lineage;
+    this.conflictKeeper = new ConflictKeeper({
+      node,
+      store: this.#store,
+      shell,
+      logger,
+      getLineage,
+    });
     this.#joiner = this.#createJoiner();
     this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
     this.#common = addCommonParts(shell, this.#deps, {
       node,
       server: this.server,
       log: store.log,
-      getLineage: () => this.#lineage,
+      getLineage,
     });
     node.onAuthChange(() => {
       const { leader, membership } = node.status().raft;
@@ -327,6 +337,7 @@ export class NodeInstance {
     // first files exist.
     if (this.#isBootstrapping()) await this.#startAndInitialiseTree();
     else this.#node.start();
+    if (this.#deps.env.backup !== undefined) this.conflictKeeper.enforce();
     checkPermissionValid(this.#bootstrapPermission);
     await this.#common.listener.start();
     const { membership } = this.#node.status().raft;

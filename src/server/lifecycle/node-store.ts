@@ -21,6 +21,7 @@ import type {
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
+import type { ConflictRecord } from '../backup/index.ts';
 import { createMemoryStartsStore } from '../node/index.ts';
 import { Values } from '../values/index.ts';
 import {
@@ -63,6 +64,9 @@ export type NodeStore = {
    */
   readonly rejoinNote: RejoinNote | null;
   readonly saveLineage: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
+  /** The conflict that was recorded before this start. It may be of an earlier epoch. */
+  readonly conflict: ConflictRecord | null;
+  readonly saveConflict: (conflict: ConflictRecord | null) => Promise<void>;
   readonly clearRejoinNote: () => Promise<void>;
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
   readonly setAsideForRejoin: (note: RejoinNote, continued?: ContinuedData) => Promise<void>;
@@ -112,6 +116,8 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     bootHistoryStore: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
     rejoinNote: deps.rejoinNote ?? null,
     saveLineage: noop,
+    conflict: null,
+    saveConflict: noop,
     clearRejoinNote: noop,
     setAsideForRejoin: noop,
     resumeOutdatedCopy: noop,
@@ -273,6 +279,8 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
       await wal.updateIdentity({ lineage, behaviourVersion });
       await wal.intent.clear();
     },
+    conflict: await wal.readConflict(),
+    saveConflict: (conflict) => wal.saveConflict(conflict),
     clearRejoinNote: () => wal.clearRejoinNote(),
     setAsideForRejoin: async (rejoin, continued) => {
       assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');

@@ -24,6 +24,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 import { ValueFiles, type ValueOptions, Values, valueDefaults } from '../values/index.ts';
+import { encodeConflict, readConflict, type StoredConflict } from './conflict.ts';
 import { openExisting, syncSubdirectory, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
 import {
@@ -360,7 +361,7 @@ export class Wal {
     onOverdue: (paths: readonly string[] | null) => void,
   ): Promise<void> {
     const { log } = this.#requireOpen();
-    for (const name of [dataDirNames.replica, dataDirNames.rejoin])
+    for (const name of [dataDirNames.replica, dataDirNames.rejoin, dataDirNames.conflict])
       await this.#smallFiles.adopt(name);
     this.#monitor = new FileMonitor({
       clock,
@@ -384,6 +385,20 @@ export class Wal {
 
   openSeedVote(seeds: readonly string[]): Promise<SeedVote> {
     return SeedVote.open(this.#disk, seeds, this.#smallFiles);
+  }
+
+  readConflict(): Promise<StoredConflict | null> {
+    return readConflict(this.#disk, this.#requireIdentity());
+  }
+
+  /** Durably records a conflict, or removes the record. */
+  async saveConflict(conflict: StoredConflict | null): Promise<void> {
+    const file = dataDirNames.conflict;
+    if (conflict !== null) return this.#smallFiles.write(file, encodeConflict(conflict));
+    await this.#smallFiles.release(file);
+    if (!(await this.#disk.exists(file))) return;
+    await this.#disk.remove(file);
+    await this.#disk.syncDirectory('');
   }
 
   /** Call it before saving the first state of another cluster. */

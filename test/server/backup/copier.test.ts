@@ -133,13 +133,15 @@ test('stores a full copy if the log was compacted, and reports the gap as missin
 test("a follower's copier takes over while no other is active, and then returns to standby", async () => {
   const { clock, fakeCluster: cluster, copier, restored, busy } = await createBackupFixture();
   const follower = copier({ ...cluster.node({ leads: false }) });
-  const leading = copier();
+  const onReport = ({ progress }) => progress && follower.one.onPeerProgress(progress);
+  const startLeader = () => copier(cluster.node(), { address: 'b:1', onReport });
+  const leading = startLeader();
   await busy(30);
   expect(follower.reports.at(-1).state).toBe('standby');
   await leading.one.stop();
   await busy(30);
   expect(follower.reports.at(-1)).toMatchObject({ state: 'copying', behindMs: 0 });
-  copier();
+  startLeader();
   await busy(40);
   expect(follower.reports.at(-1).state).toBe('standby');
   await clock.advance(1000);

@@ -1,91 +1,117 @@
-// The copier's phases, and the pure step between them.
-import type { ClusterError } from '../../../base/index.ts';
+// What a copier knows. Only `step` changes it.
+import type { ClusterError, Lineage } from '../../../base/index.ts';
+import type { SettledEpochs } from '../epochs.ts';
+import type { OpenNote } from '../history/notes.ts';
+import type { NodeResponse } from '../node-view.ts';
 import type { StoredLogEnd } from '../stored-end.ts';
-import type { CopyReport } from '../types.ts';
+import type { Successor } from '../types.ts';
+import type { Backlog } from './backlog.ts';
+import type { Peer } from './peer-copiers.ts';
 
-type Successor = NonNullable<CopyReport['successor']>;
+/** What a copier has learnt since the store last granted or refused its epoch. */
+type LogState = {
+  /** The end of the stored log, if the node's log is verified to continue it. */
+  readonly end: StoredLogEnd | null;
+  /** True until the first upload after `end`, which is where a copy's history would fork. */
+  readonly isEndFromStore: boolean;
+  /** The store is verified to contain every entry up to this index that a restore needs. */
+  readonly storedIndex: number;
+  /** The last stored index when the end was read. It exceeds `storedIndex` while a gap is filled. */
+  readonly listedIndex: number;
+  /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
+  readonly catchUpIndex: number;
+  readonly digestIndex: number;
+  /** The oldest object that a restore of the latest state was last known to need. */
+  readonly baseName: string | null;
+  readonly uploadedAtMs: number;
+  readonly polledAtMs: number;
+  /** True once the stored log is known to be this cluster's, until there is a new note. */
+  readonly isOwn: boolean;
+  /** The note that was open when the copier last acted on the notes. */
+  readonly knownNote: OpenNote | null;
+  readonly peers: readonly Peer[];
+};
 
-type Phase =
-  /** Another member's copier is expected to upload. */
-  | { readonly kind: 'standby' }
-  /** The stored end is unknown, or not yet compared with the node's log. */
-  | { readonly kind: 'verifying' }
-  | { readonly kind: 'copying'; readonly end: StoredLogEnd }
-  /** The store does not accept the node's epoch. */
-  | { readonly kind: 'refused' }
-  | { readonly kind: 'superseded'; readonly successor: Successor };
-
-export type CopierState = {
-  readonly phase: Phase;
-  /** When the store last passed its check, or `null` if that result no longer holds. */
+export type CopierState = LogState & {
+  readonly address: string;
+  readonly uploadIntervalMs: number;
+  readonly epoch: { readonly lineage: Lineage; readonly clusterName: string } | null;
+  /** The store's response to the epoch. `refusal` says why it does not accept it. */
+  readonly grant: { readonly holdsClaims: boolean; readonly refusal: string | null } | null;
+  /** False if the store may have been replaced or rolled back since the grant. */
+  readonly isRegistered: boolean;
   readonly storeCheckedAtMs: number | null;
-  /** The current run of failed rounds. */
+  /** When the latest search for new claims started, or `null` if it failed. */
+  readonly watchedAtMs: number | null;
+  readonly settled: SettledEpochs;
+  /** Describes another history. Its keys stay issued, even if the store loses it. */
+  readonly fork: string | null;
+  /** True if another member has been uploading since the fork was last found. */
+  readonly isPeerUploading: boolean;
+  readonly needsNote: boolean;
+  readonly successor: Successor | null;
+  /** False while another member's copier is expected to upload. */
+  readonly isActive: boolean;
+  readonly leads: boolean;
+  readonly backlog: Backlog;
+  /** The node's response in this round. Its entries follow `end`, if that is set. */
+  readonly response: (NodeResponse & { readonly atMs: number }) | null;
+  /** When the next round starts, or `null` during a round. */
+  readonly resumeAtMs: number | null;
+  /** True if the next round must start at once. */
+  readonly isUrgent: boolean;
+  /** The node stops once `index` is stored. A standby leaves that to its peer until `takeOverAtMs`. */
+  readonly flush: { readonly index: number; readonly takeOverAtMs: number } | null;
+  /** The current run of failed rounds. `error` is `null` if a conflict has ended the last one. */
   readonly failure: {
-    readonly error: ClusterError;
+    readonly error: ClusterError | null;
     readonly sinceMs: number;
     readonly count: number;
   } | null;
 };
 
-export type CopierEvent =
-  | { readonly kind: 'activated' | 'yielded' }
-  /** An upload or a comparison has shown that the stored log is this cluster's, and ends at `end`. */
-  | { readonly kind: 'endVerified'; readonly end: StoredLogEnd }
-  /** The stored log may end elsewhere. */
-  | { readonly kind: 'endDoubted' }
-  /** The store may have a successor or have been replaced. */
-  | { readonly kind: 'storeDoubted' }
-  | { readonly kind: 'storeChecked'; readonly atMs: number }
-  | { readonly kind: 'epochRefused' }
-  | { readonly kind: 'successorFound'; readonly successor: Successor }
-  | { readonly kind: 'roundSucceeded' }
-  | { readonly kind: 'roundFailed'; readonly error: ClusterError; readonly atMs: number };
+export const unknownLog: LogState = {
+  end: null,
+  isEndFromStore: false,
+  storedIndex: 0,
+  listedIndex: 0,
+  catchUpIndex: 0,
+  digestIndex: 0,
+  baseName: null,
+  uploadedAtMs: 0,
+  polledAtMs: 0,
+  isOwn: false,
+  knownNote: null,
+  peers: [],
+};
 
-const standby: Phase = { kind: 'standby' };
-const verifying: Phase = { kind: 'verifying' };
+export const createState = ({
+  address,
+  uploadIntervalMs,
+}: Pick<CopierState, 'address' | 'uploadIntervalMs'>): CopierState => ({
+  ...unknownLog,
+  address,
+  uploadIntervalMs,
+  epoch: null,
+  grant: null,
+  isRegistered: false,
+  storeCheckedAtMs: null,
+  watchedAtMs: null,
+  settled: { throughEpoch: 0, openNote: null },
+  fork: null,
+  isPeerUploading: false,
+  needsNote: false,
+  successor: null,
+  isActive: false,
+  leads: false,
+  backlog: { storedIndex: 0, samples: [] },
+  response: null,
+  resumeAtMs: null,
+  isUrgent: false,
+  flush: null,
+  failure: null,
+});
 
-export const initialState: CopierState = { phase: standby, storeCheckedAtMs: null, failure: null };
-
-export const isActive = ({ kind }: Phase): boolean => kind === 'verifying' || kind === 'copying';
-
-const isBarred = ({ kind }: Phase): boolean => kind === 'refused' || kind === 'superseded';
-
-const forgetEnd = (phase: Phase): Phase => (phase.kind === 'copying' ? verifying : phase);
-
-/** Only `endVerified` permits uploads, and only `storeChecked` ends a refusal or a supersession. */
-export function step(state: CopierState, event: CopierEvent): CopierState {
-  const { failure, phase } = state;
-  switch (event.kind) {
-    case 'activated':
-      return phase.kind === 'standby' ? { ...state, phase: verifying } : state;
-    case 'yielded':
-      return isActive(phase) ? { ...state, phase: standby } : state;
-    case 'endVerified':
-      return isActive(phase) ? { ...state, phase: { kind: 'copying', end: event.end } } : state;
-    case 'endDoubted':
-      return { ...state, phase: forgetEnd(phase) };
-    case 'storeDoubted':
-      return { ...state, storeCheckedAtMs: null };
-    case 'storeChecked':
-      return { ...state, phase: isBarred(phase) ? verifying : phase, storeCheckedAtMs: event.atMs };
-    case 'epochRefused':
-      return { ...state, phase: { kind: 'refused' }, storeCheckedAtMs: null };
-    case 'successorFound':
-      return {
-        ...state,
-        phase: { kind: 'superseded', successor: event.successor },
-        storeCheckedAtMs: null,
-      };
-    case 'roundSucceeded':
-      return { ...state, failure: null };
-    case 'roundFailed': {
-      const { count, sinceMs } = failure ?? { count: 0, sinceMs: event.atMs };
-      // The last upload may or may not have arrived, and the store may have been replaced.
-      return {
-        phase: forgetEnd(phase),
-        storeCheckedAtMs: null,
-        failure: { error: event.error, sinceMs, count: count + 1 },
-      };
-    }
-  }
-}
+/** Returns why the store does not have this cluster's history, or `null`. */
+export const getDivergence = ({ fork, grant }: CopierState): string | null =>
+  grant?.refusal ?? fork;

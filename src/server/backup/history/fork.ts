@@ -1,5 +1,5 @@
 // Detects that the store has entries which are not in the cluster's log.
-import { ClusterError, sameBytes } from '../../../base/index.ts';
+import { sameBytes } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Continuation } from '../../../protocol/index.ts';
 import { identifyEntry, isSameEntry } from '../entries.ts';
@@ -7,16 +7,13 @@ import type { NodeResponse, NodeView } from '../node-view.ts';
 import type { StoredLogEnd } from '../stored-end.ts';
 import { createContinuation } from './continuations.ts';
 
-export class ForkError extends ClusterError {
-  /** The stored entry that the cluster lacks. */
-  readonly position: Position;
+export const describeFork = ({ index, term }: Position): string =>
+  `the store has index ${index} of term ${term}, and this cluster does not, because it or another cluster was started from old copies of the data directories`;
 
-  constructor({ index, term }: Position, reason?: string) {
-    super(
-      'ERR_BACKUP_CORRUPT',
-      `the backup and the cluster have diverged: ${reason ?? `the store has index ${index} of term ${term}, and this cluster does not, because it or another cluster was started from old copies of the data directories`}`,
-    );
-    this.position = { index, term };
+/** Ends an action, which then reports the fork. */
+export class ForkError extends Error {
+  constructor(stored: Position) {
+    super(describeFork(stored));
   }
 }
 
@@ -27,8 +24,10 @@ export type Comparison = 'same' | 'behind' | 'compacted';
 export class LogComparer {
   readonly #node: NodeView;
   readonly #signal: AbortSignal;
+  readonly #isStopping: boolean;
 
-  constructor(node: NodeView, signal: AbortSignal) {
+  constructor(node: NodeView, signal: AbortSignal, isStopping: boolean) {
+    this.#isStopping = isStopping;
     this.#node = node;
     this.#signal = signal;
   }
@@ -39,6 +38,8 @@ export class LogComparer {
   ): Promise<Comparison> {
     if (lastEntry.index === 0) return 'same';
     if (nodeState.committed.index < lastEntry.index) {
+      // A stopping node that is behind has nothing to copy, and may have no majority to ask.
+      if (this.#isStopping) return 'behind';
       // Only committed entries are stored, so a node that is up to date has all that are its own.
       const current = await this.#node.readCurrentStatus(this.#signal);
       if (current === null) return 'behind';

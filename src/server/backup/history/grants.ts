@@ -145,5 +145,6 @@ export async function enterEpoch(
     if ((await recordEpochOutcome(deps, lineage, isAccepted)) === 'begun') return null;
   }
   const earlier = epochs.filter(({ claim }) => claim.lineage.epoch <= lineage.epoch);
-  return { reason: missed ?? lost ?? abandonedReason, openNote: findOpenNote(earlier) };
+  const reason = `the store does not accept epoch ${formatEpoch(lineage)}: ${missed ?? lost ?? abandonedReason}`;
+  return { reason, openNote: findOpenNote(earlier) };
 }

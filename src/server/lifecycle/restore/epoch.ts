@@ -179,6 +179,7 @@ export async function startEpoch(
       await saveFirstState(wal, after);
       await wal.updateIdentity({ lineage: to, behaviourVersion: after.behaviourVersion });
       if (isReplica) await wal.setReplica(false);
+      await wal.saveConflict(null);
       await wal.intent.clear();
     }
     return { ...plan, spacesOnHold: listKeySpacesOnHold(after) };

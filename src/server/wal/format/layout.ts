@@ -24,6 +24,8 @@ export const dataDirNames = {
   /** An operation that has started to replace the node's data. */
   intent: 'unfinished',
   seedVote: 'seed-vote',
+  /** Another history or a successor that the backup store has had. */
+  conflict: 'conflict',
   /** An empty file that marks a replica's directory. */
   replica: 'replica',
   /** Earlier contents of this directory, in numbered subdirectories. */

@@ -1,6 +1,6 @@
 // @slow
 // Nodes with real copier processes start from copies of a data directory, or with an old store.
-import { cpSync, mkdirSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { startProgram } from '../../../cli/program.ts';
@@ -79,6 +79,63 @@ test('a cluster that returns to an old snapshot accepts writes, but issues no ke
     .toContain("another cluster's history");
   const { status, text } = await doozer('backup', 'status', '--address', node.address);
   expect([status, text]).toEqual([2, expect.stringContaining('--force --yes DIR')]);
+});
+
+/** Returns a function that returns the store to its present contents. */
+function snapshotStore({ url }) {
+  cpSync(url, `${url}.old`, { recursive: true });
+  return () => {
+    rmSync(url, { recursive: true });
+    cpSync(`${url}.old`, url, { recursive: true });
+  };
+}
+
+const recordFile = (name) => join(nodes.data(name), 'conflict');
+
+test('a conflict survives a restart and a rollback of the store, until the cluster becomes a copy', async () => {
+  const backup = await createStore('store');
+  await takeImage(backup);
+  const rollBack = snapshotStore(backup);
+  const production = await start('production', backup);
+  await production.take('short');
+  await production.node.stop();
+  let image = await start('image', backup);
+  await until(() => existsSync(recordFile('image')), 'the conflict is recorded');
+  for (const isDamaged of [false, true]) {
+    await image.node.stop();
+    rollBack();
+    if (isDamaged) writeFileSync(recordFile('image'), 'damaged');
+    image = await start('image', backup);
+    expect(await image.take('short')).toBe('ERR_STORE_REFUSED');
+    await until(image.conflict, 'the alarm is raised');
+    expect(await image.take('number')).toBe('ERR_STORE_REFUSED');
+  }
+  await image.node.stop();
+
+  const { status } = await runOfflineCommand('new-epoch', '--copy', '--yes', nodes.data('image'));
+  expect([status, existsSync(recordFile('image'))]).toEqual([0, false]);
+  const { node } = await start('image', await createStore('own'));
+  const run = async (...args) => (await doozer(...args, '--address', node.address)).text;
+  await until(async () => (await run('status')).includes('has keys-on-hold'), 'the hold is shown');
+  for (const space of ['number', 'short']) await run('keys', '--begin', '900', space);
+  await until(async () => !(await run('status')).includes('keys-on-hold'), 'the alarm is cleared');
+});
+
+test('a cluster stays superseded after a restart and a rollback of the store', async () => {
+  const backup = await createStore('store');
+  await takeImage(backup);
+  const rollBack = snapshotStore(backup);
+  const force = ['--backup', backup.url, '--force', '--yes', nodes.data('image')];
+  expect((await runOfflineCommand('new-epoch', ...force)).status).toBe(0);
+  const first = await nodes.start('production', { backup, minVoters: 1 });
+  await until(() => existsSync(recordFile('production')), 'the successor is recorded');
+  await first.stop();
+  rollBack();
+  const { address } = await nodes.start('production', { backup, minVoters: 1 });
+  const response = await fetch(`http://${address}/v1/keys/short?form=short`, { method: 'POST' });
+  expect((await response.json()).code).toBe('ERR_SUPERSEDED');
+  const readStatus = async () => (await doozer('backup', 'status', '--address', address)).text;
+  await until(async () => (await readStatus()).includes('the store has lost'), 'the loss is shown');
 });
 
 test('a copy that loses the race blocks the automatic restore until the real cluster is confirmed', async () => {
