@@ -10,7 +10,9 @@ const { parseAnyDuration } = await load('cli/arguments/durations');
 const { parseTime } = await load('cli/times/parse-time');
 const { TimeError } = await load('cli/times/time-error');
 const { parseConfigFile } = await load('cli/doozerd/config-file');
-const { parseGnuFlags } = await load('cli/arguments/parse');
+const { readCommandLine, toCommanderWords } = await load('cli/arguments/command-line');
+const { toDialect } = await load('cli/arguments/other-tools');
+const { createProgram } = await load('cli/program/doozer');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
 const { parseIp, formatIp } = await load('core/services/index');
@@ -47,11 +49,8 @@ const addresses = [
   ':80',
   '[fe80::1%eth0]:0',
 ];
-const kinds = { a: 'value', timeout: 'value', json: 'switch', h: 'switch' };
-const table = Object.entries(kinds).map(([name, kind]) => ({
-  name,
-  valuePlaceholder: kind === 'switch' ? null : kind,
-}));
+const program = createProgram();
+const dialect = toDialect(program);
 
 export const parsers = [
   {
@@ -160,22 +159,24 @@ export const parsers = [
   {
     name: 'flags',
     generate: textGenerator(
-      ['-a x --timeout=5s -json=false set /a -1', 'web -help -a=b -- sh -c x'],
+      [
+        '-a x --lease=5 -json=false set /a -1',
+        'lock web -help -a=b -- sh -c x',
+        'config -wait 1 set /a b -- -c',
+      ],
       [' ', '-', '--', '=', ' -a ', ' -json', ' x', ' -timeot'],
     ),
     run(line) {
       // Limit the number of arguments, because real command lines are short.
       const words = line.split(' ', 2000);
-      for (const placement of ['anywhere', 'actions', 'program'])
-        parseGnuFlags(words, table, placement);
-      const parsed = parseGnuFlags(words, table, 'leading');
-      if (parsed.kind === 'bad') return false;
-      const canonical = [
-        ...parsed.given.map(([name, value]) => `-${name}=${value}`),
-        '--',
-        ...parsed.positionals,
-      ];
-      ensureEqual(parseGnuFlags(canonical, table, 'leading'), parsed, 'round trip');
+      const parsed = readCommandLine(program, words, dialect);
+      // Only a command without subcommands reaches commander with its arguments.
+      if (parsed.problem !== null || parsed.command.commands.length > 0) return false;
+      const again = readCommandLine(program, toCommanderWords(parsed, dialect), dialect);
+      ensure(again.command === parsed.command && again.problem === null, 'the same command');
+      const listValues = ({ given }) =>
+        given.filter(([, value]) => !/^(?:true|false)$/.test(value));
+      ensureEqual(listValues(again), listValues(parsed), 'round trip');
       return true;
     },
   },
