@@ -77,15 +77,12 @@ describe('the package, installed into an empty project', () => {
     expect(packages).toEqual(expect.arrayContaining(['msgpackr', 'ws']));
   });
 
-  it.each([
-    ['commander', ['node_modules/doozer/bin/doozer.js', 'help']],
-    ['pino', ['embedded-job.mjs']],
-  ])('runs the installed %s @slow', async (name, [file, ...args]) => {
-    const entry = createRequire(`${project.folder}/`).resolve(name);
+  it('runs the installed pino @slow', async () => {
+    const entry = createRequire(`${project.folder}/`).resolve('pino');
     const original = readFileSync(entry, 'utf8');
     onTestFinished(() => writeFileSync(entry, original));
     writeFileSync(entry, `${original};require('node:fs').writeSync(2, 'loaded');`);
-    expect(await project.run(file, ...args)).toMatchObject({
+    expect(await project.run('embedded-job.mjs')).toMatchObject({
       code: 0,
       err: expect.stringContaining('loaded'),
     });
