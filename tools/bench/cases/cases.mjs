@@ -12,6 +12,7 @@ import { keysCase } from './keys.mjs';
 import { kubernetesCases } from './kubernetes.mjs';
 import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
+import { limitCases } from './limits.mjs';
 import { lockCases } from './locks.mjs';
 import { microCase } from './micro.mjs';
 import { neighbourCases } from './neighbours.mjs';
@@ -68,6 +69,7 @@ export const cases = [
   keysCase,
   ...replicaCases,
   ...growthCases,
+  ...limitCases,
   httpWatchesCase,
   ...webViewCases,
   ...startupCases,
@@ -77,6 +79,7 @@ export const cases = [
 
 /** Names that `--cases` accepts for several cases. */
 export const groups = {
+  limits: limitCases.map(({ name }) => name),
   neighbours: neighbourCases.map(({ name }) => name),
   'etcd-at-scale': [
     ...['etcd-tls-put-64', 'etcd-tls-get-64', 'etcd-history', 'etcd-pod-256', 'etcd-pod-512'],
