@@ -3,7 +3,7 @@ import type { Client } from '../../client/index.ts';
 import type { PastChange } from '../../protocol/native/index.ts';
 import { type BusyGap, readHistory } from '../retained-history.ts';
 
-export type OlderChanges = {
+type OlderChanges = {
   /** The revision that they follow. */
   readonly after: number;
   readonly changes: readonly PastChange[];

@@ -15,7 +15,7 @@ const weightMax = 2 ** 28 - 1;
 
 type OpenEntry = { readonly firstRevision: number; neededCount: number };
 
-export type BusyVersionsDeps = {
+type BusyVersionsDeps = {
   /** The size limit of the events. */
   readonly bytesMax: number;
   /** Returns the size of the retained events that are neither routine nor droppable. */
