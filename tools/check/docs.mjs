@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
-import { modules } from '../lib/architecture.mjs';
+import { areas, modules } from '../lib/architecture.mjs';
 import { filesUnder, top } from '../lib/files.mjs';
 
 const read = (file) => readFileSync(join(top, file), 'utf8');
@@ -23,6 +23,7 @@ checkNumbers();
 checkVersions();
 checkMessages();
 checkDocstrings();
+checkAreas();
 checkModules();
 checkErrors();
 checkInvariants();
@@ -303,6 +304,26 @@ function membersOf(statement) {
   const { type } = statement;
   const parts = ts.isIntersectionTypeNode(type) ? type.types : [type];
   return parts.filter(ts.isTypeLiteralNode).flatMap(({ members }) => [...members]);
+}
+
+/** Checks that the arrows of the architecture's diagram lead to exactly the areas that each may import. */
+function checkAreas() {
+  const page = 'docs/internals/architecture.md';
+  const diagram = readSection(page, 'Areas').replaceAll(/\[".*?"\]/g, '');
+  const arrows = [...diagram.matchAll(/^ {2}(\w+) -->(\|types only\|)? (\w+)$/gm)];
+  const targets = (area, isTypesOnly) =>
+    arrows
+      .filter(([, from, label]) => from === area && (label !== undefined) === isTypesOnly)
+      .map(([, , , to]) => to);
+  for (const [area, allowed] of Object.entries(areas)) {
+    const reached = new Set(targets(area, false));
+    for (const name of reached) for (const to of targets(name, false)) reached.add(to);
+    // An arrow for types does not lead further.
+    const drawn = [...reached, ...targets(area, true)].sort().join(', ');
+    const expected = allowed.toSorted().join(', ');
+    if (drawn !== expected)
+      fault(page, `the arrows from ${area} reach "${drawn}", not "${expected}"`);
+  }
 }
 
 /** Checks that docs/internals/architecture.md lists every module. */
