@@ -3,7 +3,10 @@
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { startNode } from 'doozer/node';
 import { expect, onTestFinished, test } from 'vitest';
+import { createAuthority } from '../../../../src/io/x509/index.ts';
+import { findFreeAddress } from '../../../support/free-addresses.ts';
 import { hasPrograms } from '../../../support/programs.ts';
 import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
@@ -16,9 +19,12 @@ const programs: { readonly [language: string]: readonly string[] } = {
 };
 
 /** Each example with its expected output, which is the code block that follows it. */
-const examples = [...page.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
-  ([, language = '', code = '', prints = '']) => ({ language, code, prints }),
-);
+const listExamples = (text: string) =>
+  [...text.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
+    ([, language = '', code = '', prints = '']) => ({ language, code, prints }),
+  );
+const [securedSection] = /^## A secured cluster$.*?(?=^## )/ms.exec(page);
+const examples = listExamples(page.replace(securedSection, ''));
 
 /** Masks revisions, ids and authors, which differ between runs. */
 const normalize = (text: string): string =>
@@ -34,9 +40,10 @@ function runExample(
   command: readonly string[],
   directory: string,
   expected: string,
+  variables: Record<string, string> = {},
 ): Promise<string> {
   const [program = '', ...args] = command;
-  const env = { ...process.env, CURL_HOME: directory };
+  const env = { ...process.env, ...variables, CURL_HOME: directory };
   const child = spawn(program, args, { cwd: directory, detached: true, env });
   // Kill the whole process group, to include child processes.
   const kill = () => process.kill(-(child.pid ?? 0), 'SIGKILL');
@@ -62,7 +69,7 @@ function runExample(
 test.runIf(hasPrograms('curl', 'python3'))(
   'the HTTP examples print the documented output',
   async () => {
-    expect(examples.length).toBeGreaterThan(8);
+    expect(examples.length).toBeGreaterThan(7);
     const testNodes = new TestNodes();
     onTestFinished(() => testNodes.end());
     const { address } = await testNodes.start('node', { dataDirectory: null });
@@ -73,6 +80,36 @@ test.runIf(hasPrograms('curl', 'python3'))(
       const command = [...(programs[language] ?? []), code.replaceAll(writtenAddress, address)];
       const output = await runExample(command, testNodes.folder, normalize(prints));
       expect(output, code).toBe(normalize(prints));
+    }
+  },
+);
+
+test.runIf(hasPrograms('curl', 'python3'))(
+  'the examples for a secured cluster pass over a node that is down',
+  async () => {
+    const testNodes = new TestNodes();
+    onTestFinished(() => testNodes.end());
+    const { cert, key } = createAuthority('test');
+    const secret = 'of the nodes';
+    const node = await startNode({ tlsAuthority: cert + key, secret });
+    onTestFinished(() => node.stop());
+    const client = await node.connect();
+    await client.set('/config/limits', 'requests 100');
+    await client.close();
+    writeFileSync(join(testNodes.folder, 'ca.pem'), cert);
+    const down = await findFreeAddress();
+    const secured = listExamples(securedSection);
+    expect(secured.map(({ language }) => language)).toEqual(['sh', 'python']);
+    for (const { code, language, prints } of secured) {
+      const local = code
+        .replace('10.0.0.1:8046', down)
+        .replaceAll(/10\.0\.0\.\d:8046/g, node.address);
+      const command = [...(programs[language] ?? []), local];
+      const expected = normalize(prints);
+      const output = await runExample(command, testNodes.folder, expected, { SECRET: secret });
+      // The error of the first node follows the expected output.
+      expect(output.slice(0, expected.length), output).toBe(expected);
+      expect(output).toContain(down.split(':')[1]);
     }
   },
 );
