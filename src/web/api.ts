@@ -32,12 +32,14 @@ export function loadFromTab(key: string): string | null {
   }
 }
 
-export function storeInTab(key: string, value: string | null): void {
+/** Returns false if the storage is disabled or full, so that the value lasts only until a reload. */
+export function storeInTab(key: string, value: string | null): boolean {
   try {
     if (value === null) sessionStorage.removeItem(key);
     else sessionStorage.setItem(key, value);
+    return true;
   } catch {
-    // Storage is disabled or full, so the value lasts until the page is reloaded.
+    return false;
   }
 }
 

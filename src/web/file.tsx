@@ -6,13 +6,14 @@ import { drafts } from './editing/drafts.ts';
 import { Editor } from './editing/editor.tsx';
 import { DirectoryActions, FileActions, focusDetails, type Page } from './editing/file-actions.tsx';
 import { formatEtcdKey } from './etcd-keys.ts';
-import { formatCount, formatNumber } from './format.ts';
+import { formatCount, formatNumber, formatTime } from './format.ts';
 import { History } from './history.tsx';
 import { Link } from './link.tsx';
 import type { Model } from './model.ts';
 import { isPath, toUrl } from './paths.ts';
 import { renderPrograms } from './programs.tsx';
 import { renderFacts } from './reports/report-parts.tsx';
+import { isRestricted } from './session.ts';
 import { Breadcrumbs } from './tree.tsx';
 import { explainPath } from './words.ts';
 
@@ -83,16 +84,20 @@ function renderDetails({ model, form, setForm, page }: DetailsProps) {
 /** Renders a directory, or a path at which nothing exists. */
 function renderDirectory(model: Model, path: string, page: Page) {
   const line = model.lineAt(path);
-  const listed = [...(model.getDirectory(path)?.lines.values() ?? [])];
-  const entries =
-    line !== undefined && 'entries' in line.row && line.goneAtMs === null
-      ? line.row.entries
-      : listed.filter(({ goneAtMs }) => goneAtMs === null).length;
+  const list = model.getDirectory(path);
+  const row = line?.goneAtMs === null && 'entries' in line.row ? line.row : null;
+  if (row === null && list?.loaded === false) return <p class="dim">loading</p>;
+  const listed = [...(list?.lines.values() ?? [])].filter(({ goneAtMs }) => goneAtMs === null);
+  const more = row === null ? (list?.more ?? 0) : 0;
+  const entries = row?.entries ?? listed.length + (typeof more === 'number' ? more : 0);
   const exists = path === '/' || entries > 0;
+  const names = `${typeof more === 'number' ? '' : 'more than '}${formatCount(entries, 'name')}`;
   return (
     <>
       <p class="dim">
-        {exists ? `A directory with ${formatCount(entries, 'name')}.` : 'No file at this path.'}
+        {exists
+          ? `A directory with ${names}.`
+          : `No file at this path${isRestricted() ? ', or none that you may read' : ''}.`}
       </p>
       {!exists && isPath(path) && !isInEtcd(path) && model.lineAt(etcdDirectory) !== undefined && (
         <p class="dim">
@@ -137,10 +142,13 @@ function describeLease({ lease, hasForeignLease }: File): string {
   return parts.join(', ') + (lease.isSession ? ', a session' : '');
 }
 
+const renderAuthor = (by: File['by']): [string, string] | false =>
+  by !== null && ['written by', `${by.client}, ${formatTime(new Date(by.timeMs))}`];
+
 const renderMetadata = (file: File) =>
   renderFacts([
     ['revision', formatNumber(file.changed)],
-    file.by !== null && ['written by', file.by],
+    renderAuthor(file.by),
     ['created at revision', formatNumber(file.created)],
     ['size', formatByteSize(file.bytes)],
     ['lease', describeLease(file)],
@@ -161,5 +169,5 @@ const renderEtcdMetadata = (
         ? 'none'
         : `${leaseHex}${lease === null ? '' : `, TTL ${formatDuration(lease.lengthMs)}`}`,
     ],
-    by !== null && ['written by', by],
+    renderAuthor(by),
   ]);

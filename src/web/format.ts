@@ -6,21 +6,17 @@ export const formatNumber = (value: number): string =>
 export const formatCount = (count: number, one: string, many = `${one}s`): string =>
   `${formatNumber(count)} ${count === 1 ? one : many}`;
 
-/** Formats the time of day `agoMs` milliseconds ago. */
-export function formatTimeAgo(agoMs: number): string {
-  const at = new Date(Date.now() - agoMs);
-  return [at.getHours(), at.getMinutes(), at.getSeconds()]
-    .map((part) => String(part).padStart(2, '0'))
-    .join(':');
-}
+const clockFormat = new Intl.DateTimeFormat('en-GB', { timeStyle: 'long' });
 
-/** Formats a time in the browser's time zone, with the date unless it is today. */
+/** Formats a time in the browser's time zone, which it names, with the date unless it is today. */
 export function formatTime(time: Date): string {
   const pad = (...parts: number[]) => parts.map((n) => String(n).padStart(2, '0'));
-  const clock = pad(time.getHours(), time.getMinutes(), time.getSeconds()).join(':');
+  const clock = clockFormat.format(time);
   if (time.toDateString() === new Date().toDateString()) return clock;
   return `${pad(time.getFullYear(), time.getMonth() + 1, time.getDate()).join('-')} ${clock}`;
 }
+
+export const formatTimeAgo = (agoMs: number): string => formatTime(new Date(Date.now() - agoMs));
 
 export const formatMillis = (ms: number | null): string =>
   ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;

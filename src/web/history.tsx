@@ -20,6 +20,7 @@ import { formatEtcdKey } from './etcd-keys.ts';
 import { formatNumber, formatTime } from './format.ts';
 import { Link } from './link.tsx';
 import { toUrl } from './paths.ts';
+import { isRestricted } from './session.ts';
 import { readChange } from './stored.ts';
 
 /** The minimum interval between requests for new changes, and the delay before a retry. */
@@ -60,10 +61,9 @@ const renderGapNotice = (revision: number) => (
 );
 
 /** Returns true for a lock or a service instance, which would never expire if it were written back. */
-const needsLease = ({ path, wasLeased }: HistoryEntry): boolean =>
-  wasLeased &&
-  (/^\/(service|run)\//.test(path) ||
-    locateEntry({ path, created: 0, changed: 0, isLeased: true, etcdLeaseId: undefined }) !== null);
+const needsLease = ({ path, wasLeased: isLeased }: HistoryEntry): boolean =>
+  (isLeased && /^\/(service|run)\//.test(path)) ||
+  locateEntry({ path, created: 0, changed: 0, isLeased, etcdLeaseId: undefined }) !== null;
 
 type ChangeProps = {
   readonly entry: HistoryEntry;
@@ -274,14 +274,15 @@ export class History extends Component<HistoryProps, HistoryState> {
     if (from <= 1)
       return (
         <p class="dim end">
-          No {gapsThrough > 0 ? 'other ' : entries.length > 0 && 'earlier '}changes since the
-          cluster was created.
+          No {gapsThrough > 0 ? 'other ' : entries.length > 0 && 'earlier '}changes{' '}
+          {isRestricted() && 'that you may read '}since the cluster was created.
         </p>
       );
     return (
       <p class="dim end">
-        {entries.length === 0 ? 'No recent changes. ' : ''}This node's history starts at revision{' '}
-        {formatNumber(from)}; it no longer has earlier changes.
+        {entries.length === 0 && `No recent changes${isRestricted() ? ' that you may read' : ''}. `}
+        This node's history starts at revision {formatNumber(from)}; it no longer has earlier
+        changes.
       </p>
     );
   }

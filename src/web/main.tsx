@@ -3,7 +3,7 @@
 // modules, and it writes text from users to the page only as text.
 
 import { render } from 'preact';
-import { formatDuration } from '../base/index.ts';
+import { formatDuration, limits } from '../base/index.ts';
 import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
 import { BannerLine } from './banner.tsx';
 import type { BodyFormat } from './body.tsx';
@@ -15,7 +15,7 @@ import { formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
 import { isDirectory, Model, type OpenList } from './model.ts';
-import { ancestorPaths, isPath, parentPath, parseLocation, toUrl } from './paths.ts';
+import { ancestorPaths, baseName, isPath, parentPath, parseLocation, toUrl } from './paths.ts';
 import { ReportView } from './reports/report-view.tsx';
 import {
   OpenReport,
@@ -50,6 +50,9 @@ const search = new TreeSearch({ model, previews, openList, closeList, draw, onTe
 const page: { form: BodyFormat | null; resumed: Resumed | null } = { form: null, resumed: null };
 /** The path that a link opened, until the node reports whether it is a file or a directory. */
 let linkedPath: string | null = null;
+/** The path that a link opened, whose row may be beyond the first page of its directory. */
+let soughtPath: string | null = null;
+let wasStep = false;
 let drawnAtMs = 0;
 let frame: number | null = null;
 let ticker = 0;
@@ -93,26 +96,42 @@ function onMessage(received: WebMessage): void {
     linkedPath = null;
   }
   if (received.kind === 'changes' || received.kind === 'listing') closeDeletedLists();
+  if (received.kind === 'listing') extendListsToLink();
   draw();
 }
 
-/** Closes the lists of deleted directories. */
+/** Loads further pages of the directories that lead to a linked path, until they include it. */
+function extendListsToLink(): void {
+  if (soughtPath === null || soughtPath !== model.selected) return;
+  const paths = [...ancestorPaths(soughtPath), soughtPath].slice(1);
+  for (const path of paths.filter((each) => model.lineAt(each) === undefined)) {
+    const list = model.getDirectory(parentPath(path) ?? '/');
+    const isFull = list !== undefined && list.lines.size >= list.pages * limits.webRows;
+    if (!isFull || list.more === 0 || list.pages >= limits.webRowPagesMax) continue;
+    if ([...list.lines.keys()].every((name) => name < baseName(path))) loadNextPage(list);
+  }
+}
+
+/** Closes the lists of deleted directories, except those that will show if the selected path returns. */
 function closeDeletedLists(): void {
   for (const path of model.listOpenDirectories()) {
     const parent = parentPath(path);
-    if (parent === null || path === linkedPath) continue;
+    if (parent === null || `${model.selected}/`.startsWith(`${path}/`)) continue;
     const line = model.lineAt(path);
     const isDeleted = line !== undefined && (line.goneAtMs !== null || !isDirectory(line.row));
     if (isDeleted || model.getDirectory(parent) === undefined) closeList(directoryList(path));
   }
 }
 
-function select(path: string): void {
+/** @param isStep True for an arrow key. Back skips the files that a run of those has passed. */
+function select(path: string, isStep = false): void {
   if (path === model.selected && model.card !== null) return;
+  const isNewEntry = path !== model.selected && !(isStep && wasStep);
+  wasStep = isStep;
   dropUnchangedDrafts(path);
   model.select(path);
   stream.send({ kind: 'look', path });
-  setUrl(false);
+  setUrl(isNewEntry);
   draw();
 }
 
@@ -150,8 +169,11 @@ function revealPath(path: string): void {
     if (model.getDirectory(directory) === undefined) openList(directoryList(directory));
   }
   linkedPath = path === '/' ? null : path;
+  soughtPath = linkedPath;
+  wasStep = false;
   dropUnchangedDrafts(path);
   model.select(path);
+  extendListsToLink();
   stream.send({ kind: 'look', path });
 }
 
@@ -302,7 +324,7 @@ type TabProps = { readonly view: Section | 'tree'; readonly label: string };
 
 function Tab({ view, label }: TabProps) {
   const url = view === 'tree' ? formatTreeUrl() : toReportUrl({ name: view });
-  const alarms = view === 'cluster' ? (model.cluster?.alarms.length ?? 0) : 0;
+  const alarms = view === 'cluster' ? model.alarmCount : 0;
   const onFollow = () => {
     if (url !== location.pathname + location.search) navigate(url);
   };

@@ -78,6 +78,7 @@ export class Model {
   card: FileCard | null = null;
   cardLitUntilMs = 0;
   cluster: ClusterFacts | null = null;
+  alarmCount = 0;
   /** Recently removed members. */
   ghosts: Map<string, { member: ClusterFacts['members'][number]; atMs: number }> = new Map();
   timeline: readonly TimelineEntry[] = [];
@@ -107,6 +108,9 @@ export class Model {
         return this.#onFile(message, nowMs);
       case 'cluster':
         return this.#onCluster(message, nowMs);
+      case 'alarms':
+        this.alarmCount = message.alarmCount;
+        return;
       case 'timeline':
         this.timeline = message.entries;
         this.timelineAtMs = nowMs;
@@ -231,6 +235,7 @@ export class Model {
   #onWelcome(welcome: WelcomeMessage): void {
     const before = this.welcome;
     this.welcome = welcome;
+    this.alarmCount = 0;
     this.refused = null;
     this.replaced = before !== null && before.cluster !== '' && before.cluster !== welcome.cluster;
     this.wanted =

@@ -25,6 +25,9 @@ export const session: {
 const matchesGlob = (glob: string, text: string): boolean =>
   compileGlob(glob)?.matches(text as Path) === true;
 
+/** Returns true unless the user is an operator, from whom no file is hidden. */
+export const isRestricted = (): boolean => session.facts.write !== null;
+
 /** Returns true if editing is enabled and the user may write at least one path. */
 export const canWriteAnything = (): boolean =>
   session.facts.isEditable && session.facts.write?.length !== 0;

@@ -13,7 +13,13 @@ export type Version = {
 };
 
 /** The files below a path at `revision`. `count` is a lower bound if `isCapped`. */
-export type Subtree = { revision: number; count: number; isCapped: boolean; paths: string[] };
+export type Subtree = {
+  revision: number;
+  count: number;
+  isCapped: boolean;
+  paths: string[];
+  leased: { count: number; paths: string[] };
+};
 
 type FileResponse = {
   readonly revision: number;
@@ -44,7 +50,14 @@ export async function readPath(path: string): Promise<{ version: Version; below:
   const { body = null, changed = 0, lease = 0, by = null } = file ?? {};
   return {
     version: { bytes: fromBase64(body), revision: changed, lease, by },
-    below: { revision, count: 0, isCapped: false, paths: [], ...below },
+    below: {
+      revision,
+      count: 0,
+      isCapped: false,
+      paths: [],
+      leased: { count: 0, paths: [] },
+      ...below,
+    },
   };
 }
 

@@ -28,11 +28,21 @@ type TreeProps = {
   readonly isFlat: boolean;
   readonly label: string;
   readonly cells: (item: Item) => ComponentChildren;
-  readonly select: (path: string) => void;
+  readonly select: (path: string, isStep?: boolean) => void;
   readonly toggle: (path: string, open?: boolean) => void;
   readonly loadNextPage: (list: OpenList) => void;
 };
 
+/** Identifies a line. A directory's "more" button and its "loading" line have the directory's path. */
+const toKey = ({ kind, path }: VisibleLine): string => (kind === 'line' ? path : `${kind} ${path}`);
+
+const canLoadMore = ({ list, more }: Extract<VisibleLine, { kind: 'more' }>): boolean =>
+  more !== 'looking' && list.pages < limits.webRowPagesMax;
+
+const isFocusable = (each: VisibleLine | undefined): boolean =>
+  each?.kind === 'line' || (each?.kind === 'more' && canLoadMore(each));
+
+type FocusProps = { readonly tabIndex: number; readonly onFocus: () => void };
 type TreeState = { readonly top: number; readonly height: number };
 
 /**
@@ -42,26 +52,44 @@ type TreeState = { readonly top: number; readonly height: number };
 export class Tree extends Component<TreeProps, TreeState> {
   pane = createRef<HTMLDivElement>();
   resizeObserver = new ResizeObserver(() => this.measure());
-  /** Focus follows the selection only after the user has interacted with the tree. */
-  wantsFocus = false;
+  /** The line that has or is about to get the focus, or `null` if the focus is outside the tree. */
+  cursor: { readonly key: string; readonly index: number } | null = null;
+  /** True until the selected line, which may not be loaded yet, has been scrolled to. */
+  isSeeking = true;
   override state = { top: 0, height: 600 };
 
   override componentDidMount(): void {
     this.measure();
     if (this.pane.current !== null) this.resizeObserver.observe(this.pane.current);
-    this.reveal();
+    this.componentDidUpdate(this.props);
   }
 
   override componentWillUnmount(): void {
     this.resizeObserver.disconnect();
   }
 
+  override componentWillUpdate({ shown }: TreeProps): void {
+    if (this.pane.current?.contains(document.activeElement) !== true) this.cursor = null;
+    if (this.cursor === null) return;
+    const { key, index } = this.cursor;
+    let at = shown.findIndex((each) => toKey(each) === key && isFocusable(each));
+    // The line that takes the place of a deleted one also takes its focus.
+    if (at < 0) at = shown.findLastIndex((each, i) => i <= index && isFocusable(each));
+    const line = shown[at];
+    this.cursor = line === undefined ? null : { key: toKey(line), index: at };
+  }
+
   override componentDidUpdate(before: TreeProps): void {
-    if (before.selected !== this.props.selected) this.reveal();
-    if (!this.wantsFocus) return;
-    const item = this.pane.current?.querySelector<HTMLElement>('[tabindex="0"]') ?? null;
-    if (item !== null && item !== document.activeElement) item.focus({ preventScroll: true });
-    if (item !== null) this.wantsFocus = false;
+    const { selected } = this.props;
+    this.isSeeking ||= before.selected !== selected;
+    if (this.isSeeking && this.indexOf(selected) >= 0) {
+      this.isSeeking = false;
+      this.scrollTo(this.indexOf(selected));
+    }
+    if (this.cursor !== null)
+      this.pane.current
+        ?.querySelector<HTMLElement>('[tabindex="0"]')
+        ?.focus({ preventScroll: true });
   }
 
   measure(): void {
@@ -72,11 +100,9 @@ export class Tree extends Component<TreeProps, TreeState> {
     }
   }
 
-  /** Scrolls to the selected line. */
-  reveal(): void {
-    const at = this.indexOf(this.props.selected);
+  scrollTo(at: number): void {
     const pane = this.pane.current;
-    if (at < 0 || pane === null) return;
+    if (pane === null) return;
     const [top, bottom] = [at * lineHeight, (at + 1) * lineHeight];
     if (top < pane.scrollTop) pane.scrollTop = top;
     else if (bottom > pane.scrollTop + pane.clientHeight)
@@ -89,11 +115,13 @@ export class Tree extends Component<TreeProps, TreeState> {
 
   onKey = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
-    const { shown, selected, toggle, select } = this.props;
-    const at = this.indexOf(selected);
+    const { shown, toggle, select } = this.props;
+    const at = this.cursor?.index ?? this.indexOf(this.props.selected);
     const current = shown[at];
+    const path = current?.kind === 'line' ? current.path : null;
+    const isFolder = current?.kind === 'line' && isDirectory(current.line.row);
     const step = Math.max(1, Math.floor(this.state.height / lineHeight) - 1);
-    const isOpen = this.isOpen(selected);
+    const isOpen = path !== null && isFolder && this.isOpen(path);
     const to = (index: number, direction: number) => this.go(index, direction);
     switch (event.key) {
       case 'ArrowDown':
@@ -115,22 +143,21 @@ export class Tree extends Component<TreeProps, TreeState> {
         to(shown.length - 1, -1);
         break;
       case 'ArrowRight':
-        if (current?.kind !== 'line' || !isDirectory(current.line.row)) return;
+        if (path === null || !isFolder) return;
         if (isOpen) to(at + 1, 1);
-        else toggle(selected, true);
+        else toggle(path, true);
         break;
-      case 'ArrowLeft': {
-        const parent = parentPath(selected);
-        if (isOpen) toggle(selected, false);
-        else if (parent !== null && this.indexOf(parent) >= 0) {
-          this.wantsFocus = true;
-          select(parent);
-        }
+      case 'ArrowLeft':
+        if (path === null) return;
+        if (isOpen) toggle(path, false);
+        else to(this.indexOf(parentPath(path) ?? ''), 1);
         break;
-      }
       case 'Enter':
       case ' ':
-        if (current?.kind === 'line' && isDirectory(current.line.row)) toggle(selected);
+        // The "more" button handles these keys itself.
+        if (path === null) return;
+        select(path);
+        if (isFolder) toggle(path);
         break;
       default:
         return;
@@ -138,15 +165,16 @@ export class Tree extends Component<TreeProps, TreeState> {
     event.preventDefault();
   };
 
-  /** Selects the line at `index`, or the next selectable line in `direction`. */
+  /** Moves to the line at `index`, or to the next one in `direction` that can have the focus. */
   go(index: number, direction: number): void {
     const { shown, select } = this.props;
     for (let at = index; at >= 0 && at < shown.length; at += direction) {
       const each = shown[at];
-      if (each?.kind !== 'line') continue;
-      this.wantsFocus = true;
-      select(each.path);
-      return;
+      if (each === undefined || !isFocusable(each)) continue;
+      this.cursor = { key: toKey(each), index: at };
+      this.scrollTo(at);
+      if (each.kind === 'line') select(each.path, true);
+      return this.forceUpdate();
     }
   }
 
@@ -161,11 +189,16 @@ export class Tree extends Component<TreeProps, TreeState> {
     const from = Math.max(0, Math.floor(top / lineHeight) - overscanLines);
     const upto = Math.min(shown.length, Math.ceil((top + height) / lineHeight) + overscanLines);
     const at = this.indexOf(selected);
-    // One line is always reachable with Tab: the selected line, or else the first.
+    // One line is always reachable with Tab. It is rendered even out of sight, or it would lose the focus.
     const tabStop =
-      at >= from && at < upto ? at : shown.findIndex(({ kind }, i) => kind === 'line' && i >= from);
-    const lines = [];
-    for (let i = from; i < upto; i++) lines.push(this.renderLine(shown[i], i, i === tabStop));
+      this.cursor?.index ??
+      (at >= from && at < upto ? at : shown.findIndex((each, i) => i >= from && isFocusable(each)));
+    const indexes = new Set(
+      Array.from({ length: Math.max(0, upto - from) }, (_, i) => from + i),
+    ).add(tabStop);
+    const lines = [...indexes]
+      .sort((a, b) => a - b)
+      .map((i) => this.renderLine(shown[i], i, i === tabStop));
     return (
       <div
         class="pane tree"
@@ -195,22 +228,41 @@ export class Tree extends Component<TreeProps, TreeState> {
         </div>
       );
     }
-    if (each.kind === 'more') return this.renderMore(each, style);
-    return this.renderItem(each, style, isTabStop);
+    const focus: FocusProps = {
+      tabIndex: isTabStop ? 0 : -1,
+      onFocus: () => {
+        this.cursor = { key: toKey(each), index };
+      },
+    };
+    return each.kind === 'more'
+      ? this.renderMore(each, style, focus)
+      : this.renderItem(each, style, focus);
   }
 
-  renderMore({ path, more, list }: Extract<VisibleLine, { kind: 'more' }>, style: CSSProperties) {
+  renderMore(
+    each: Extract<VisibleLine, { kind: 'more' }>,
+    style: CSSProperties,
+    focus: FocusProps,
+  ) {
+    const { path, level, more, list } = each;
     const text =
       more === 'looking' ? 'searching' : more === 'many' ? 'more' : `${formatNumber(more)} more`;
-    const canAsk = more !== 'looking' && list.pages < limits.webRowPagesMax;
+    const load = () => {
+      // The button moves to the end of the new page, and the user wants to read on from here.
+      const index = this.props.shown.indexOf(each);
+      this.cursor = { key: '', index: index - 1 };
+      this.props.loadNextPage(list);
+    };
     return (
       <div key={`+${path}`} class="line dim" role="presentation" style={style}>
-        {canAsk ? (
+        {canLoadMore(each) ? (
           <button
             type="button"
             class="plain"
-            tabIndex={-1}
-            onClick={() => this.props.loadNextPage(list)}
+            role="treeitem"
+            aria-level={level}
+            {...focus}
+            onClick={load}
           >
             {text}
           </button>
@@ -224,7 +276,7 @@ export class Tree extends Component<TreeProps, TreeState> {
     );
   }
 
-  renderItem(each: Item, style: CSSProperties, isTabStop: boolean) {
+  renderItem(each: Item, style: CSSProperties, focus: FocusProps) {
     const { path, name, level, line, place, of } = each;
     const { selected, nowMs, select, toggle, cells } = this.props;
     const { row, goneAtMs } = line;
@@ -235,7 +287,6 @@ export class Tree extends Component<TreeProps, TreeState> {
     // The results of a filter have whole paths as names.
     const decoded = name === path ? formatEtcdKey(path) : formatEtcdName(path);
     const choose = () => {
-      this.wantsFocus = true;
       select(path);
       if (folder) toggle(path);
     };
@@ -252,7 +303,8 @@ export class Tree extends Component<TreeProps, TreeState> {
         aria-setsize={of}
         aria-selected={path === selected}
         aria-expanded={folder ? isOpen : undefined}
-        tabIndex={isTabStop ? 0 : -1}
+        tabIndex={focus.tabIndex}
+        onFocus={focus.onFocus}
         onClick={choose}
       >
         <span class={`mark${folder ? (isOpen ? ' open' : ' shut') : ''}`} aria-hidden="true" />

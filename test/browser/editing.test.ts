@@ -579,7 +579,7 @@ describe.runIf(hasBrowser)('the console', () => {
     );
   });
 
-  test('surveys a file without programs only once, and lets the user save if the check fails', async () => {
+  test('surveys a file without programs only once, and checks again after a check has failed', async () => {
     await set('/ordinary', '0');
     const page = await chromium.page({});
     await page.clock.install();
@@ -598,15 +598,14 @@ describe.runIf(hasBrowser)('the console', () => {
     await press(page, 'Edit');
     await replaceAndSave(page, 'checked');
     await waitForNotice(page, 'No program follows it, so no schema has checked it.');
-    await page.route(/\$offer/, (route) => route.abort('connectionreset'));
+    await page.route(/\$offer/, (route) => route.abort('connectionreset'), { times: 1 });
     await press(page, 'Edit');
-    await replaceAndSave(page, 'unchecked');
-    expect(await page.textContent('dialog .objection')).toMatch(/failed.The node did not respond/);
+    await replaceAndSave(page, 'retried');
+    await page.waitForSelector('dialog :text("The node did not respond. Nothing was changed.")');
     expect(await readText('/ordinary')).toBe('checked');
-    await confirm(page, 'Save anyway');
+    await Promise.all([page.waitForResponse(/\$offer/), confirm(page, 'Save')]);
     await page.waitForSelector('#editor', { state: 'detached' });
-    expect(await readText('/ordinary')).toBe('unchecked');
-    expect(await page.textContent('.notice')).toMatch(/^Saved \/ordinary at revision \d+\.$/);
+    expect(await readText('/ordinary')).toBe('retried');
   });
 
   test('shows no controls for writing to a read-only secret', async () => {

@@ -24,8 +24,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await site.client.lock('/private/lock', { lengthMs });
   });
 
-  test('names the process that holds a lock of the library', async () => {
-    const page = await site.open('/$locks?search=private');
+  test('names and finds the process that holds a lock of the library', async () => {
+    const page = await site.open(`/$locks?search=private pid ${process.pid}`);
     await page.waitForSelector(`[data-label=holder]:has-text(", pid ${process.pid}")`);
     await page.click('.rows th a');
     await page.waitForSelector(`[data-label="requested by"]:has-text(", pid ${process.pid}")`);

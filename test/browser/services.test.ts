@@ -28,6 +28,18 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await site.client.set('/route/shop.example', '{"/":"api","/old":"legacy"}', -1);
   });
 
+  test('does not give the age of its last state to an instance that has gone', async () => {
+    const lease = await site.client.grant(600_000);
+    await site.client.set('/service/brief/a', '{"address":"10.0.0.7:80"}', { lease });
+    await register('brief/b', 8);
+    const page = await site.open('/$services/brief');
+    await page.waitForSelector(`${row('a')} [data-label=for]:has-text("s")`);
+    await site.client.revoke(lease);
+    await page.waitForSelector(`${row('a')} .status:text-is("gone")`);
+    expect(await page.textContent(`${row('a')} [data-label=for]`)).not.toMatch(/\d/);
+    await site.client.deleteTree('/service/brief');
+  });
+
   test('a read-only user searches services and routes by keyboard, and sees no controls', async () => {
     const page = await site.open('/$services/', secrets.ro);
     await waitForRows(page, ['/service/api', '/service/db', '/service/web']);

@@ -257,7 +257,7 @@ async function captureDrill() {
   const page = await open(nodes[0], '/$cluster', { viewport: { ...wide, height: 560 } });
   await page.waitForSelector('[data-member]');
   nodes[1].signal('SIGSTOP');
-  await page.waitForSelector('tr.silent >> text=/^[34](\\.\\d)?s ago$/');
+  await page.waitForSelector('tr.silent >> text=/s ago$/');
   await screenshot(page, 'drill-silent');
   await page.waitForSelector('tr.empty', { timeout: 60_000 });
   await page.waitForSelector('tr.ghost');

@@ -53,6 +53,10 @@ export const webLimits = {
   /** The minimum interval between updates of those pages, while the tree changes and while it does not. */
   webReportMs: 200,
   webReportIdleMs: 1000,
+  /** The pause between two queries of another member's health, while any page is open. */
+  webSurveyMs: 2000,
+  /** The leases whose programs a search of the locks covers. */
+  webHolderNamesMax: 10_000,
   /** Changed files below /service since the last update. With more, the services are reloaded. */
   webServiceChangesMax: 20_000,
   /** The past changes in one page of a history, and the revisions that are searched in one step. */

@@ -30,7 +30,7 @@ export type ListedInstance = {
   readonly weight: number;
   /** The reason why its weight file is ignored. Absent if that file is valid or missing. */
   readonly weightError?: string;
-  /** The time of the last change, in Unix milliseconds. */
+  /** The time of the last change, in Unix milliseconds. `null` if it is gone, because a deletion has no time. */
   readonly sinceMs: number | null;
   /**
    * True if the file was deleted without draining. The instance remains a fallback for one more
@@ -364,7 +364,7 @@ const toListed = (
   trouble: trouble ?? exclusion,
   weight: getWeight(weight),
   ...getWeightError(weight),
-  sinceMs: file.atMs,
+  sinceMs: fallbackEndMs === null ? file.atMs : null,
   isGone: fallbackEndMs !== null,
 });
 

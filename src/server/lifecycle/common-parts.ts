@@ -14,7 +14,7 @@ import { findAside, findInLog, readAsideState } from '../wal/index.ts';
 import type { InstanceShell } from './instance-shell.ts';
 import { LeftoverPruner } from './leftover-pruner.ts';
 import type { NodeStore } from './node-store.ts';
-import { queryLeaderHealth, queryNode, scaleTimeout } from './query.ts';
+import { queryHealth, queryNode, scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
 import type { InstanceDeps, Listener } from './types.ts';
 
@@ -129,8 +129,7 @@ export const createServer = (
       address: () => address,
       version: options.version,
       getBootstrapState,
-      queryLeaderHealth: (leader) =>
-        queryLeaderHealth({ env, options }, node.id, leader, shutdownSignal),
+      queryHealth: (other) => queryHealth({ env, options }, node.id, other, shutdownSignal),
       surveyNode: (other, query, hopsLeft, timeoutMs) =>
         queryNode(
           { env, options },

@@ -88,8 +88,8 @@ export function queryNode<T>(
   return queryCluster(deps, self, { ...only, ...timeouts }, query);
 }
 
-/** Returns the health of the node at `address`, or `null` unless it responds as the leader. */
-export async function queryLeaderHealth(
+/** Returns the health of the node at `address`, or `null` if it does not respond. */
+export async function queryHealth(
   deps: QueryDeps,
   self: NodeId,
   address: string,
@@ -97,10 +97,9 @@ export async function queryLeaderHealth(
 ): Promise<Health | null> {
   const timeoutMs = scaleTimeout(deps, leaderProbeTimeoutMs);
   try {
-    const health = await queryNode(deps, self, address, timeoutMs, signal, (client) =>
+    return await queryNode(deps, self, address, timeoutMs, signal, (client) =>
       client.admin.health({ timeoutMs }),
     );
-    return health.role === 'leader' ? health : null;
   } catch (error) {
     if (error instanceof ClusterError) return null;
     throw error;

@@ -1,5 +1,5 @@
 // Offers a deletion, a rename or an undo to the programs that follow its files.
-import { errorMessage, limits } from '../../base/index.ts';
+import { limits } from '../../base/index.ts';
 import type { ProgramReport } from '../../server/api/web/page-types/index.ts';
 import { getJson, postBytes } from '../api.ts';
 import { formatPath } from '../etcd-keys.ts';
@@ -7,25 +7,19 @@ import { formatCount } from '../format.ts';
 import { renderLines } from '../programs.tsx';
 import { getBodyBytes } from '../stored.ts';
 import { confirmAction } from './confirm.tsx';
+import type { FileState } from './first-attempt.ts';
 
 /** Why a change was not made. */
 export type Objection = { readonly summary: string; readonly details: readonly string[] };
 
-/** A body of `null` is a deletion. */
-type OfferedFile = { readonly path: string; readonly bodyBase64: string | null };
 /** A function returns `null` if there are too many files. */
-type Files = readonly OfferedFile[] | (() => Promise<readonly OfferedFile[] | null>);
+type Files = readonly FileState[] | (() => Promise<readonly FileState[] | null>);
 
 export const rejectionWarning =
   'A program that rejects the value keeps its last one, and may fail at its next start.';
 
 export const toObjection = ({ findings, objection, unchecked }: ProgramReport): Objection | null =>
   objection === null ? null : { summary: objection, details: [...findings, ...unchecked] };
-
-export const toFailedCheck = (error: unknown): Objection => ({
-  summary: 'the check with the programs that may follow this file failed',
-  details: [errorMessage(error)],
-});
 
 export const renderObjection = ({ details, summary }: Objection, outcome = 'Not saved') => (
   <div class="message bad objection">
@@ -36,7 +30,7 @@ export const renderObjection = ({ details, summary }: Objection, outcome = 'Not 
   </div>
 );
 
-const isOfferable = (files: readonly OfferedFile[]): boolean =>
+const isOfferable = (files: readonly FileState[]): boolean =>
   files.length <= limits.transactionOperationsMax &&
   files.reduce(
     (sum, { bodyBase64, path }) =>
@@ -55,10 +49,18 @@ async function findObjection(scopes: readonly string[], given: Files): Promise<O
   }
   for (const scope of scopes) {
     const url = `/$programs?path=${encodeURIComponent(scope)}&revision=1`;
-    const { groups, programs } = await getJson<ProgramReport>(url);
-    if (programs.length === 0) continue;
+    const { groups: all, programs } = await getJson<ProgramReport>(url);
+    const isAffected = (followed: string): boolean =>
+      files?.some(({ path }) => followed === '/' || `${path}/`.startsWith(`${followed}/`)) ?? true;
+    const groups = all.filter(({ path }) => isAffected(path));
+    // The report lists only the first groups, so any other program may be affected.
+    const count = all.reduce(
+      (rest, group) => rest - (groups.includes(group) ? 0 : group.count),
+      programs.length,
+    );
+    if (count === 0) continue;
     return {
-      summary: `the change is too large for ${formatCount(programs.length, 'program')} to check`,
+      summary: `the change is too large for ${formatCount(count, 'program')} to check`,
       details: groups.map(({ label, path }) => `${label}, following ${path}`),
     };
   }
@@ -75,7 +77,7 @@ export async function askPrograms(
   files: Files,
   ...otherPaths: string[]
 ): Promise<boolean> {
-  const objection = await findObjection([path, ...otherPaths], files).catch(toFailedCheck);
+  const objection = await findObjection([path, ...otherPaths], files);
   return (
     objection === null ||
     confirmAction({

@@ -1,19 +1,12 @@
 // Confirms a save, and first offers the value to the programs that follow the file.
 import type { ProgramReport } from '../../server/api/web/page-types/index.ts';
-import { postBytes } from '../api.ts';
+import { postBytes, RequestError } from '../api.ts';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { expectConfirmation } from '../programs.tsx';
-import {
-  type Objection,
-  rejectionWarning,
-  renderObjection,
-  toFailedCheck,
-  toObjection,
-} from './ask-programs.tsx';
+import { type Objection, rejectionWarning, renderObjection, toObjection } from './ask-programs.tsx';
 import { type Confirmation, confirmAction } from './confirm.tsx';
 
-/** `report` is `null` if the check itself failed. */
-type Check = { readonly report: ProgramReport | null; readonly objection: Objection | null };
+type Check = { readonly report: ProgramReport; readonly objection: Objection | null };
 
 export type Saved = { readonly revision: number; readonly notice: string };
 
@@ -30,26 +23,29 @@ type Save = Omit<Confirmation, 'run'> & {
 };
 
 async function offer({ bytes, path }: Save): Promise<Check> {
-  try {
-    const url = `/$offer?path=${encodeURIComponent(path)}`;
-    const report = await postBytes<ProgramReport>(url, bytes);
-    return { report, objection: toObjection(report) };
-  } catch (error) {
-    return { report: null, objection: toFailedCheck(error) };
-  }
+  const report = await postBytes<ProgramReport>(`/$offer?path=${encodeURIComponent(path)}`, bytes);
+  return { report, objection: toObjection(report) };
 }
 
 /** Resolves when the last dialog has closed, with the objection if that is why nothing was saved. */
 export async function confirmCheckedSave(
   save: Save,
 ): Promise<{ isSaved: boolean; objection: Objection | null }> {
-  const state = { check: null as Check | null, isSaved: false, isCancelled: false };
+  const state = {
+    check: null as Check | null,
+    isSaved: false,
+    isCancelled: false,
+    isInDoubt: false,
+  };
   const write = async ({ report }: Check): Promise<string | null> => {
-    const saved = await save.write();
+    const saved = await save.write().catch((error: unknown) => {
+      state.isInDoubt ||= error instanceof RequestError && error.outcome === 'unknown';
+      throw error;
+    });
     if (saved === null) return null;
     state.isSaved = true;
     expectConfirmation(save.path, saved.revision, report);
-    return report?.programs.length === 0 && report.unchecked.length === 0
+    return report.programs.length === 0 && report.unchecked.length === 0
       ? `${saved.notice} No program follows it, so no schema has checked it.`
       : saved.notice;
   };
@@ -58,7 +54,7 @@ export async function confirmCheckedSave(
     run: async (_, showProgress) => {
       showProgress('Checking with the programs…');
       // A second attempt may follow a write with an unknown outcome, and must not report "Not saved".
-      state.check ??= await offer(save);
+      if (!state.isInDoubt || state.check === null) state.check = await offer(save);
       showProgress('');
       return state.isCancelled || state.check.objection !== null ? null : write(state.check);
     },

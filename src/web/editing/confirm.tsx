@@ -73,9 +73,24 @@ class Dialog extends Component<DialogProps, DialogState> {
   override componentDidMount(): void {
     const { current } = this.dialog;
     current?.showModal();
+    addEventListener('keydown', this.onKey);
     const button = this.props.isDestructive ? '.cancel' : '.confirm';
     current?.querySelector<HTMLElement>(`input, select, textarea, ${button}`)?.focus();
   }
+
+  override componentWillUnmount(): void {
+    removeEventListener('keydown', this.onKey);
+  }
+
+  /** Browsers let a second Escape close a dialog whose `cancel` event is prevented, so this takes the key. */
+  onKey = (event: KeyboardEvent) => {
+    const isOnTop = [...document.querySelectorAll('dialog')].at(-1) === this.dialog.current;
+    if (event.key !== 'Escape' || !this.isRunning || !isOnTop) return;
+    event.preventDefault();
+    this.setState({
+      error: 'This cannot be cancelled, because the request may have reached the cluster.',
+    });
+  };
 
   submit = async (event: SubmitEvent) => {
     event.preventDefault();
@@ -93,7 +108,7 @@ class Dialog extends Component<DialogProps, DialogState> {
     } catch (error) {
       const earlier = this.isInDoubt ? ' The earlier attempt may have been applied.' : '';
       this.isInDoubt ||= error instanceof RequestError && error.outcome === 'unknown';
-      // Browsers let a second Escape close a dialog even while it is busy.
+      // Signing out, or a phone's back gesture, closes a dialog even while it is busy.
       if (this.dialog.current?.open) this.setState({ error: describeFailure(error) + earlier });
       else notify(describeFailure(error), 'bad');
     }

@@ -22,6 +22,8 @@ export class Draft {
   replaced: Version | null = null;
   /** True after a save whose outcome is unknown. */
   isInDoubt = false;
+  /** False if the tab's storage had no room for the text. */
+  survivesReload = true;
   wantsFocus = false;
 
   constructor(path: string, base: Version) {
@@ -64,16 +66,28 @@ export function discardDrafts(): void {
   storeInTab(ownerKey, null);
 }
 
-function storeDrafts(): void {
+/** Stores as many drafts as fit, starting with the smallest. */
+export function storeDrafts(): void {
   if (owner === null) return;
-  const stored = changedDrafts().map(({ path, base, replaced, text }) => {
-    const { bytes, ...rest } = replaced ?? base;
-    return { path, text, base: { ...rest, bytes: bytes && btoa(toBinaryString(bytes)) } };
-  });
+  const stored = changedDrafts()
+    .map((draft) => {
+      const { path, base, replaced, text } = draft;
+      const { bytes, ...rest } = replaced ?? base;
+      const encoded = { ...rest, bytes: bytes && btoa(toBinaryString(bytes)) };
+      return { draft, json: JSON.stringify({ path, text, base: encoded }) };
+    })
+    .sort((a, b) => a.json.length - b.json.length);
   // If the new value does not fit, an outdated one must not come back.
   storeInTab(storageKey, null);
   storeInTab(ownerKey, stored.length > 0 ? owner : null);
-  if (stored.length > 0) storeInTab(storageKey, JSON.stringify(stored));
+  let count = stored.length;
+  const encode = () =>
+    `[${stored
+      .slice(0, count)
+      .map(({ json }) => json)
+      .join(',')}]`;
+  while (count > 0 && !storeInTab(storageKey, encode())) count--;
+  for (const [i, { draft }] of stored.entries()) draft.survivesReload = i < count;
 }
 
 addEventListener('beforeunload', (event) => {

@@ -16,7 +16,7 @@ import {
 import { type Objection, renderObjection } from './ask-programs.tsx';
 import { confirmCheckedSave, type Saved, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
-import { type Draft, drafts } from './drafts.ts';
+import { type Draft, drafts, storeDrafts } from './drafts.ts';
 import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
 import { TextField } from './text-field.tsx';
 
@@ -70,11 +70,15 @@ export class Editor extends Component<EditorProps, EditorState> {
 
   override componentWillUnmount(): void {
     clearTimeout(this.timer);
+    storeDrafts();
   }
 
   onInput = () => {
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => void this.check(), checkMs);
+    this.timer = setTimeout(() => {
+      storeDrafts();
+      void this.check();
+    }, checkMs);
     if (this.state.problem !== '') this.setState({ problem: '' });
   };
 

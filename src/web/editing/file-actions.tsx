@@ -16,6 +16,7 @@ import { confirmCheckedSave, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { Draft, drafts } from './drafts.ts';
 import { exportDirectory, saveAs } from './export.tsx';
+import { writeOnce } from './first-attempt.ts';
 import { checkNewPath, parseTypedPath, renderPathField } from './new-paths.tsx';
 import { renameDirectory, renameFile } from './rename.tsx';
 import { checkDocument, checkSyntax, renderSyntaxWarning, unchecked } from './syntax.tsx';
@@ -112,7 +113,8 @@ async function confirmUpload(
     action: error === null ? 'Save' : 'Save anyway',
     isDestructive: error !== null,
     isWide: text !== null,
-    write: async () => toSaved(path, await writeFile(path, bytes, base)),
+    write: async () =>
+      toSaved(path, (await writeOnce(path, bytes, writeFile(path, bytes, base))).revision),
   });
   return isSaved;
 }
@@ -177,15 +179,15 @@ async function remove(path: string): Promise<void> {
     isDestructive: true,
     run: async () => {
       if (!(await askPrograms('Delete', path, [{ path, bodyBase64: null }]))) return null;
-      await deleteFile(path, version);
-      return `Deleted ${formatPath(path)}.`;
+      const { isRepeat } = await writeOnce(path, null, deleteFile(path, version));
+      return isRepeat ? `${formatPath(path)} is already deleted.` : `Deleted ${formatPath(path)}.`;
     },
   });
   if (isDone) focusDetails();
 }
 
 async function removeDirectory(path: string): Promise<void> {
-  const { count, isCapped, paths, revision } = (await readPath(path)).below;
+  const { count, isCapped, leased, paths, revision } = (await readPath(path)).below;
   if (count === 0) throw new Error(`${path} is no longer a directory`);
   const files = `${isCapped ? 'more than ' : ''}${formatCount(count, 'file')}`;
   const url = `/v1/tree/${encodeURIComponent(path.slice(1))}?recursive&guard=${revision}`;
@@ -199,6 +201,13 @@ async function removeDirectory(path: string): Promise<void> {
           ))}
           {count > paths.length && <li class="dim">and more</li>}
         </ul>
+        {leased.count > 0 && (
+          <p class="message">
+            Undo will not restore {formatCount(leased.count, 'file')} with a lease, on which a
+            running program may depend: {leased.paths.map(formatPath).join(', ')}
+            {leased.count > leased.paths.length && ' and more'}.
+          </p>
+        )}
         <label>
           To confirm, type <b class="mono">{baseName(path)}</b>
           <input name="name" required spellcheck={false} autocomplete="off" autocapitalize="off" />
@@ -217,6 +226,7 @@ async function removeDirectory(path: string): Promise<void> {
           : null;
       if (!(await askPrograms('Delete', path, list))) return null;
       const { deleted } = await callApi<{ deleted: number }>('DELETE', url);
+      if (deleted === 0) return `${path} is already deleted.`;
       return `Deleted ${formatCount(deleted, 'file')} below ${path}.`;
     },
   });

@@ -14,6 +14,7 @@ import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { isSameBody, readChange, readPath } from '../stored.ts';
 import { askPrograms } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
+import { writeOnce } from './first-attempt.ts';
 
 export const redoWarning = 'This change is itself an undo. Taking it back restores what it undid.';
 
@@ -49,9 +50,11 @@ export async function revert(
         formatRevisionRange(revision, last),
         !isLatest,
       );
-      await (before === null
-        ? deleteFile(path, version, change)
-        : writeFile(path, before, version, change));
+      const write =
+        before === null
+          ? deleteFile(path, version, change)
+          : writeFile(path, before, version, change);
+      if ((await writeOnce(path, before, write)).isRepeat) return `${name} already has ${state}.`;
       if (before === null) return `Deleted ${name}.`;
       return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
     };

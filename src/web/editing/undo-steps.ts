@@ -5,6 +5,7 @@ import { beginUndo, type Change, getJson, RequestError, transact } from '../api.
 import { askPrograms } from './ask-programs.tsx';
 import { splitIntoBatches } from './batches.ts';
 import { canEdit } from './file-actions.tsx';
+import { areInState, type FileState } from './first-attempt.ts';
 
 export type Step = {
   readonly path: string;
@@ -21,12 +22,19 @@ export type StepOutcome = 'applied' | 'excluded' | 'conflict' | 'tooLarge' | 'la
 export const formatUndoCommand = ({ directory, name }: UndoSummary, ...options: string[]): string =>
   formatShellCommand(['doozer', 'undo', directory, '--change', name, ...options]);
 
+const toFileState = ({ bodyBase64, isDeletion, path }: Step): FileState => ({
+  path,
+  bodyBase64: isDeletion ? null : bodyBase64,
+});
+
 /** The state that a second attempt in the same dialog continues from. */
 export class UndoRun {
   /** Empty until `apply` has read them. */
   steps: readonly Step[] = [];
   readonly outcomes = new Map<Step, StepOutcome>();
   #rewrites: readonly Step[] | null = null;
+  /** The transaction whose outcome is unknown. */
+  #stepsInDoubt: readonly Step[] = [];
   readonly #undo: UndoSummary;
   readonly #change: Change;
 
@@ -44,6 +52,9 @@ export class UndoRun {
   /** Resolves with false if a program objects, and the user then cancels. */
   async askPrograms(excludedPaths: ReadonlySet<string>): Promise<boolean> {
     if (this.#rewrites === null) await this.#read();
+    if (await areInState(this.#stepsInDoubt.map(toFileState)))
+      this.#record(this.#stepsInDoubt, 'applied');
+    this.#stepsInDoubt = [];
     const files = this.steps
       .filter(
         (step) =>
@@ -51,10 +62,7 @@ export class UndoRun {
           !excludedPaths.has(step.path) &&
           canEdit(step.path),
       )
-      .map(({ bodyBase64, isDeletion, path }) => ({
-        path,
-        bodyBase64: isDeletion ? null : bodyBase64,
-      }));
+      .map(toFileState);
     return askPrograms('Change', this.#undo.directory, files);
   }
 
@@ -128,6 +136,7 @@ export class UndoRun {
       return (await transact({ compares, ifTrue }, this.#change)).succeeded;
     } catch (error) {
       if (error instanceof RequestError && [409, 412].includes(error.status)) return false;
+      if (error instanceof RequestError && error.outcome === 'unknown') this.#stepsInDoubt = steps;
       throw error;
     }
   }

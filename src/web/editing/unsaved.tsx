@@ -12,15 +12,22 @@ export function UnsavedFiles({ openPath, onSelect }: UnsavedFilesProps) {
   const paths = changedDrafts()
     .map(({ path }) => path)
     .filter((path) => path !== openPath);
-  if (paths.length === 0) return null;
+  const unstored = changedDrafts().filter(({ survivesReload }) => !survivesReload);
+  if (paths.length + unstored.length === 0) return null;
   return (
     <aside class="message unsaved" aria-label="Unsaved changes">
-      Unsaved changes:
+      {paths.length > 0 && 'Unsaved changes:'}
       {paths.map((path) => (
         <button type="button" class="plain mono" onClick={() => onSelect(path)}>
           {path}
         </button>
       ))}
+      {unstored.length > 0 && (
+        <b>
+          A reload would lose your changes to {unstored.map(({ path }) => path).join(', ')}, because
+          the tab cannot store them.
+        </b>
+      )}
     </aside>
   );
 }

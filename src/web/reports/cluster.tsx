@@ -17,17 +17,9 @@ import {
 } from './cluster-cards.tsx';
 import type { PageContext, ReportOf } from './report-parts.tsx';
 
-/**
- * A member's row fades as its silence, or the delay of its heartbeat, grows from `quietMs` to
- * `silentMs`.
- */
-const quietMs = 800;
-const silentMs = 4500;
-const opacityMin = 0.45;
 /** A leader that is first seen this soon after the timeline started was elected earlier. */
 const timelineStartMarginMs = 3000;
 
-/** The cluster status as this node sees it. */
 export function renderCluster(context: PageContext, report: ReportOf<'cluster'> | null) {
   const { model, nowMs } = context;
   const { cluster, now, samples, welcome } = model;
@@ -45,10 +37,9 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
       <section class="members" aria-label="Members">
         <h2>Members</h2>
         <p>
-          {describeLeader(model, nowMs)}
-          {formatAvailability(cluster.judgement)}
+          {describeLeader(model, nowMs)} {renderVerdict(cluster.judgement)}
           {cluster.changePending ? ' A membership change is in progress.' : ''}
-          {cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}
+          {cluster.alarms.length === 0 && cluster.judgement !== null && ' No alarms.'}
         </p>
         <Members model={model} nowMs={nowMs} />
       </section>
@@ -103,7 +94,7 @@ function describeLeader(
   { now, cluster, timeline, timelineAtMs, sinceMs }: Model,
   nowMs: number,
 ): string {
-  if (now === null || now.leader === null) return 'There is no leader.';
+  if (now === null || now.leader === null) return 'This node knows no leader.';
   const leaderName = cluster?.members.find(({ id }) => id === now.leader)?.address ?? now.leader;
   const event = timeline.findLast(({ what }) => what === 'leader');
   if (event === undefined) return `${leaderName} is the leader in term ${now.term}.`;
@@ -115,11 +106,19 @@ function describeLeader(
   return `${leaderName} is the leader in term ${now.term} ${since}.`;
 }
 
-function formatAvailability(judgement: ClusterFacts['judgement']): string {
-  if (judgement === null) return '';
-  if (!judgement.writes) return ' The cluster is not accepting writes.';
-  const { failureTolerance: count } = judgement;
-  return ` The cluster accepts writes and tolerates ${count === 0 ? 'no voter failure' : formatCount(count, 'voter failure')}.`;
+function renderVerdict(judgement: ClusterFacts['judgement']) {
+  if (judgement === null) return 'The health of the cluster is not known yet.';
+  const { failureTolerance: count, verdict } = judgement;
+  const tolerance = count === 0 ? 'no voter failure' : formatCount(count, 'voter failure');
+  return (
+    <>
+      The cluster is <b class="verdict">{verdict}</b>:{' '}
+      {verdict === 'unhealthy'
+        ? 'it is not accepting writes'
+        : `it accepts writes and tolerates ${tolerance}`}
+      .
+    </>
+  );
 }
 
 type MembersProps = { readonly model: Model; readonly nowMs: number };
@@ -185,16 +184,9 @@ function bySlot(a: { slot: string | null; id: string }, b: { slot: string | null
 }
 
 function renderMember(member: MemberFacts, isThis: boolean) {
-  const { id, address, hostname, version, part, slot } = member;
-  const { quiet } = getLastContact(member, isThis);
-  const fading = Math.min(1, Math.max(0, (quiet - quietMs) / (silentMs - quietMs)));
+  const { id, address, hostname, isSilent, version, part, slot } = member;
   return (
-    <tr
-      key={id}
-      data-member={id}
-      class={fading > 0 ? 'silent' : ''}
-      style={{ opacity: 1 - fading * (1 - opacityMin) }}
-    >
+    <tr key={id} data-member={id} class={isSilent ? 'silent' : ''}>
       <td>
         <b>{slot ?? '-'}</b>
       </td>
@@ -209,34 +201,19 @@ function renderMember(member: MemberFacts, isThis: boolean) {
       <td class="mono id">{id}</td>
       <td>{version ?? '-'}</td>
       <td class="n">{formatLag(member)}</td>
-      <td class="n">{getLastContact(member, isThis).text}</td>
+      <td class="n">{formatLastContact(member)}</td>
     </tr>
   );
 }
 
-function formatLag({ lagEntries, lagRevisions }: MemberFacts): string {
-  if (lagEntries !== null)
-    return lagEntries === 0 ? 'none' : formatCount(lagEntries, 'entry', 'entries');
-  if (lagRevisions === null) return '-';
-  return lagRevisions === 0 ? 'none' : formatCount(lagRevisions, 'revision');
+function formatLag({ lagEntries }: MemberFacts): string {
+  if (lagEntries === null) return 'unknown';
+  return lagEntries === 0 ? 'none' : formatCount(lagEntries, 'entry', 'entries');
 }
 
-/**
- * Returns the text for a member's last contact, and how long it has been silent. A follower hears
- * only from the leader, so for other members it uses the heartbeats that they write to the tree.
- */
-function getLastContact(
-  { part, silentMs: silent, lagEntries, pulseMs, pulseLateMs }: MemberFacts,
-  isThis: boolean,
-) {
-  if (isThis) return { quiet: 0, text: 'now' };
-  if (part === 'leader' || lagEntries !== null) {
-    const text =
-      silent === null ? 'never' : silent < 1000 ? 'now' : `${formatDuration(silent)} ago`;
-    return { quiet: silent ?? 0, text };
-  }
-  if (pulseMs === null) return { quiet: 0, text: 'see the leader' };
-  return { quiet: pulseLateMs ?? 0, text: `heartbeat ${formatDuration(pulseMs)} ago` };
+function formatLastContact({ isSilent, silentMs }: MemberFacts): string {
+  if (silentMs !== null && silentMs >= 1000) return `${formatDuration(silentMs)} ago`;
+  return isSilent ? 'no response' : silentMs === null ? 'unknown' : 'now';
 }
 
 type AlarmsProps = { readonly model: Model };
@@ -249,7 +226,7 @@ function Alarms({ model }: AlarmsProps) {
       <h2>Alarms</h2>
       <ul>
         {alarms.map(({ name, cause, next }) => (
-          <li key={name}>
+          <li key={name + cause}>
             <b>{name}</b>
             <span>{cause}</span>
             <span class="next">next: {renderCommands(next)}</span>

@@ -121,7 +121,7 @@ const entryColumns = <Row,>(
 export const renderLocks = (context: PageContext, report: ReportOf<'locks'> | null) => [
   renderListTitle(context, lockLists),
   renderSearch(context, report?.page, {
-    hint: 'Search by path, holder, waiter or token',
+    hint: 'Search by path, holder, waiter, program or token',
     statuses: Object.keys(explanations),
   }),
   renderPage(context, report?.page, {
@@ -129,7 +129,7 @@ export const renderLocks = (context: PageContext, report: ReportOf<'locks'> | nu
     identify: ({ id }) => id,
     empty: (
       <>
-        No lock is held. Try <code>doozer lock deploy sleep 60</code>.
+        No lock is held. Try <code>doozer lock deploy -- sleep 60</code>.
       </>
     ),
     columns: [
@@ -174,7 +174,7 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
       </p>
     ),
     renderSearch(context, report?.page, {
-      hint: 'Search by holder, waiter or token',
+      hint: 'Search by holder, waiter, program or token',
       statuses: ['holding', 'waiting'],
     }),
     renderPage(context, report?.page, {

@@ -89,6 +89,7 @@ export class ProbedNode {
       ...{ node, errors: server.errors, memory: server.memory, scheduler: server.scheduler },
       clock: server.environment.clock,
       health: () => server.health(),
+      queryHealth: async () => null,
       obstacles: () => server.obstacles(),
       address: this.#about.address,
       version: 'test',

@@ -46,7 +46,7 @@ export {
   type ServiceTableMemory,
   type TableReservation,
 } from './memory/service-tables.ts';
-export type { NodeInfo } from './native/answers.ts';
+export type { MemberReport, NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
 export { classifyLease } from './native/inventory.ts';
 export type { NativeSession, NativeSink } from './native/session.ts';

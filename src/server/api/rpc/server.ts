@@ -53,7 +53,7 @@ import { ConfigSurveyor } from './config/surveyor.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
 import { type ClientMemory, MemoryAccount } from './memory/account.ts';
 import { estimates } from './memory/estimates.ts';
-import { getLeaderAddress, type NodeInfo } from './native/answers.ts';
+import { getLeaderAddress, type MemberReport, type NodeInfo } from './native/answers.ts';
 import { NativeSession, type NativeSink } from './native/session.ts';
 
 export type ServerDeps = NodeAdmissionDeps & {
@@ -204,10 +204,16 @@ export class Server {
 
   /** Returns the leader's `health`, which alone shows how each member keeps up, or `null`. */
   async queryLeaderHealth(): Promise<NodeHealth | null> {
-    const { node, nodeInfo } = this.#deps;
+    const { node } = this.#deps;
     if (node.isLeader()) return this.health();
     const address = getLeaderAddress(node.status());
-    return address === null ? null : (nodeInfo.queryLeaderHealth?.(address) ?? null);
+    const health = address === null ? null : await this.queryHealth(address);
+    return health?.role === 'leader' ? health : null;
+  }
+
+  /** Resolves with `null` if the node does not respond. */
+  async queryHealth(address: string): Promise<MemberReport | null> {
+    return this.#deps.nodeInfo.queryHealth?.(address) ?? null;
   }
 
   /** Evaluates the cluster's health. Returns `null` unless this node is the leader. */

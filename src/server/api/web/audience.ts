@@ -9,7 +9,7 @@ import {
 import { compileGlob, type Path, rootPath } from '../../../core/paths/index.ts';
 import type { Scan, View } from '../../../core/tree/index.ts';
 import { bodyLength, fileAt, isLoaded, leaseKey } from '../../../core/tree/index.ts';
-import { formatWrittenBy } from '../../../protocol/native/index.ts';
+import { formatClient } from '../../../protocol/native/index.ts';
 import {
   type Cancel,
   type ClientNode,
@@ -247,7 +247,7 @@ function createFileCard(view: View, path: Path, etcd: EtcdFacts | null): FileCar
       bytes: body.length,
       created,
       changed,
-      by: by && formatWrittenBy({ ...by, time: wallSeconds * 1000 }),
+      by: by && { client: formatClient(by), timeMs: wallSeconds * 1000 },
       etcd,
       hasForeignLease: file.lease !== noLease && lease === undefined,
       lease:

@@ -120,7 +120,7 @@ function* scanKindsElsewhere(
       if (isElsewhere(event) && isUndoable(toWriteRecord(event))) kinds.add(event.kind);
       yield 1;
     }
-    return !kinds.has('delete');
+    return !(kinds.has('delete') && kinds.has('set'));
   });
   return kinds;
 }
@@ -148,7 +148,7 @@ export type UndoScope = {
 
 /**
  * Returns the change that contains `revision`, or `null` if there is none. If the change may have moved
- * files into `directory`, its undo must cover the whole tree, or it would remove the only copy.
+ * files into or out of `directory`, its undo must cover the whole tree, or it would leave no copy or two.
  */
 export function* scanUndoScope(
   node: ClientNode,
@@ -159,7 +159,8 @@ export function* scanUndoScope(
   if (found === null) return null;
   const { change, historyStart } = found;
   const kindsElsewhere = yield* scanKindsElsewhere(node, directory, change.id);
-  if (change.writtenCount > 0 && kindsElsewhere.has('delete'))
+  const mayMoveIn = change.writtenCount > 0 && kindsElsewhere.has('delete');
+  if (mayMoveIn || (change.deletedCount > 0 && kindsElsewhere.has('set')))
     return yield* scanUndoScope(node, rootPath, revision);
   const { first, id } = change;
   const mayPredateHistory = mayPredate(change, historyStart);

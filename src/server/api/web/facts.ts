@@ -1,12 +1,15 @@
-import { decodeUtf8, isVoter, listMembers, type NodeId } from '../../../base/index.ts';
-import { evaluateCluster, type Obstacle } from '../../../core/health/index.ts';
+import { decodeUtf8, isVoter, listMembers } from '../../../base/index.ts';
+import { isUnresponsive, type Obstacle } from '../../../core/health/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
 import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { MemberHealth, NodeHealth } from '../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus } from '../../node/index.ts';
+import type { MemberReport } from '../rpc/index.ts';
 import { toBackupFacts } from './backup-facts.ts';
+import type { ReportById } from './member-survey.ts';
 import type { ClusterFacts, LiveStatus, MemberFacts } from './messages.ts';
 import type { ClusterObservation } from './timeline.ts';
+import { judgeCluster } from './verdict.ts';
 
 /**
  * A voter that was heard from within this time counts as reachable. Without a leader, voters
@@ -58,82 +61,48 @@ export const isUrgentChange = (a: LiveStatus, b: LiveStatus): boolean =>
   a.serves !== b.serves ||
   a.term !== b.term;
 
-/** Returns the time since a member's last heartbeat, and how overdue the next one is. */
-export type HeartbeatLookup = (
-  id: NodeId,
-) => { readonly ageMs: number; readonly overdueMs: number } | null;
-
 export function toClusterFacts(
   status: NodeStatus,
   view: View,
-  health: NodeHealth,
-  getHeartbeat: HeartbeatLookup,
+  own: MemberReport,
+  others: ReportById,
+  isForOperator: boolean,
 ): ClusterFacts {
+  const { alarms, judgement, leader } = judgeCluster(own, others, isForOperator);
+  const toMemberFacts = (member: MemberHealth): MemberFacts => {
+    const { id, address, part, slot, matchedIndex, silentMs } = member;
+    const readNodeFile = (name: string): string | null => {
+      const file = fileAt(view, nodeFile(id, name));
+      return file === null ? null : decodeUtf8(file.body.subarray(0, memberTextCharactersMax));
+    };
+    const isSilent = others.get(id) === null || (leader !== null && isUnresponsive(member, leader));
+    const hasLag = leader !== null && matchedIndex !== null && !isSilent;
+    return {
+      id,
+      address,
+      hostname: readNodeFile('hostname'),
+      version: readNodeFile('version'),
+      part: id === (leader?.nodeId ?? status.raft.leader) ? 'leader' : part,
+      slot,
+      isSilent,
+      lagEntries: hasLag ? Math.max(0, leader.commitIndex - matchedIndex) : null,
+      silentMs: leader === null ? null : silentMs,
+    };
+  };
   return {
     kind: 'cluster',
-    judgement: evaluateAvailability(status, health),
-    members: health.members.map((member) =>
-      toMemberFacts(status, view, member, getHeartbeat(member.id)),
-    ),
-    emptySlots: health.emptySlots,
-    changePending: health.changePending,
-    alarms: health.alarms,
-    uptimeMs: health.uptimeMs,
-    diskFreeBytes: health.diskFreeBytes,
-    dataBytes: health.dataBytes,
+    judgement,
+    members: (leader ?? own).members.map(toMemberFacts),
+    emptySlots: (leader ?? own).emptySlots,
+    changePending: own.changePending,
+    alarms,
+    uptimeMs: own.uptimeMs,
+    diskFreeBytes: own.diskFreeBytes,
+    dataBytes: own.dataBytes,
     memory: status.memory,
     disk: status.disk,
-    backup: toBackupFacts(health, status.hasBackup),
+    backup: toBackupFacts(own, status.hasBackup),
   };
-}
-
-function evaluateAvailability(
-  { id, raft }: NodeStatus,
-  health: NodeHealth,
-): ClusterFacts['judgement'] {
-  if (raft.role !== 'leader') return null;
-  const leaderAddress = raft.membership.addresses.get(id) ?? null;
-  const { writes, failureTolerance } = evaluateCluster({ ...health, leaderAddress });
-  return { writes, failureTolerance };
-}
-
-function toMemberFacts(
-  status: NodeStatus,
-  view: View,
-  member: MemberHealth,
-  heartbeat: ReturnType<HeartbeatLookup>,
-): MemberFacts {
-  const { raft } = status;
-  const readNodeFile = (name: string): string | null => {
-    const file = fileAt(view, nodeFile(member.id, name));
-    return file === null ? null : decodeUtf8(file.body.subarray(0, memberTextCharactersMax));
-  };
-  const { matchedIndex } = member;
-  const leads = raft.role === 'leader' && matchedIndex !== null;
-  return {
-    id: member.id,
-    address: member.address,
-    hostname: readNodeFile('hostname'),
-    version: readNodeFile('version'),
-    part: member.id === raft.leader ? 'leader' : member.part,
-    slot: member.slot,
-    lagEntries: leads ? Math.max(0, raft.commitIndex - matchedIndex) : null,
-    lagRevisions: getLagRevisions(view, member),
-    silentMs: member.silentMs,
-    pulseMs: rounded(heartbeat?.ageMs ?? null),
-    pulseLateMs: rounded(heartbeat?.overdueMs ?? null),
-  };
-}
-
-/**
- * Compares the revision stored in the member's `applied` file with the revision at which that file
- * was written.
- */
-function getLagRevisions(view: View, { id }: MemberHealth): number | null {
-  const file = fileAt(view, nodeFile(id, 'applied'));
-  if (file === null) return null;
-  const applied = Number(decodeUtf8(file.body.subarray(0, 20)));
-  return Number.isSafeInteger(applied) ? Math.max(0, file.changed - 1 - applied) : null;
 }
 
 /** Every election passes through these states, and the timeline already records elections. */

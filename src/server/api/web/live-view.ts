@@ -1,22 +1,13 @@
-import {
-  decodeUtf8,
-  type HistogramView,
-  type InternalErrors,
-  limits,
-  listMembers,
-  type NodeId,
-  type Revision,
-} from '../../../base/index.ts';
+import { type HistogramView, type InternalErrors, limits } from '../../../base/index.ts';
 import { type Obstacle, shouldRankByMemory } from '../../../core/health/index.ts';
-import { nodeFile } from '../../../core/paths/index.ts';
-import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
-import type { MemoryAccount } from '../rpc/index.ts';
+import type { MemberReport, MemoryAccount } from '../rpc/index.ts';
 import { ViewerGroup } from './audience.ts';
 import { findEtcdFacts } from './etcd-facts.ts';
 import { isUrgentChange, toClusterFacts, toClusterObservation, toLiveStatus } from './facts.ts';
+import { MemberSurvey } from './member-survey.ts';
 import {
   type ClusterFacts,
   type LiveStatus,
@@ -38,6 +29,7 @@ export type LiveViewDeps = {
   readonly memory: MemoryAccount;
   readonly scheduler: Scheduler;
   readonly health: (isForOperator?: boolean) => NodeHealth;
+  readonly queryHealth: (address: string) => Promise<MemberReport | null>;
   readonly obstacles: () => readonly Obstacle[];
   readonly address: () => string;
   readonly version: string;
@@ -70,7 +62,7 @@ export class LiveView {
   readonly #listTotals: ListTotals;
   readonly #samples = new SampleRing();
   readonly #timeline: Timeline;
-  readonly #heartbeats = new MemberHeartbeats();
+  readonly #survey: MemberSurvey;
   #timer: Timer | null = null;
   #lastSentStatus: LiveStatus | null = null;
   #statusSentAtMs = 0;
@@ -87,6 +79,7 @@ export class LiveView {
     const { results, streams } = deps.memory.open(null);
     this.#listTotals = { count: 0, memory: streams };
     this.loadValues = createValueLoader(deps, results);
+    this.#survey = new MemberSurvey(deps.clock, deps.queryHealth);
     this.#timeline = new Timeline(deps.clock.now());
   }
 
@@ -143,7 +136,7 @@ export class LiveView {
     };
   }
 
-  #createReports({ node, scope, connections }: ViewerAccess): OpenReports {
+  #createReports({ node, scope, connections, describeHolders }: ViewerAccess): OpenReports {
     const { clock, errors, scheduler, node: unfiltered } = this.#deps;
     const createContext = () => ({
       view: node.view(),
@@ -162,6 +155,7 @@ export class LiveView {
       lane: scheduler.createLane(),
       tableMemory: this.#deps.memory.serviceTables,
       createContext,
+      describeHolders,
       loadValues: this.loadValues,
     });
   }
@@ -236,19 +230,24 @@ export class LiveView {
   }
 
   #sendCluster(viewer: Viewer): void {
-    const { node, health, clock } = this.#deps;
+    const { node, clock } = this.#deps;
     if (!viewer.needsClusterViewSent || !viewer.hasCapacity || !node.isServing()) return;
     viewer.needsClusterViewSent = false;
     viewer.clusterViewSentAtMs = clock.now();
-    viewer.queueMessage(this.#clusterFacts(node.status(), health(viewer.isOperator)));
+    viewer.queueMessage(this.#clusterFacts(node.status(), viewer.isOperator));
     viewer.queueMessage(this.#encodeTimeline(clock.now()));
     viewer.queueMessage({ kind: 'samples', all: true, samples: this.#samples.all });
   }
 
-  #clusterFacts(status: NodeStatus, health: NodeHealth): ClusterFacts {
-    const { node, clock } = this.#deps;
-    const nowMs = clock.now();
-    return toClusterFacts(status, node.view(), health, (id) => this.#heartbeats.get(id, nowMs));
+  #clusterFacts(
+    status: NodeStatus,
+    isForOperator: boolean,
+    health = this.#deps.health(isForOperator),
+  ): ClusterFacts {
+    const { node, address } = this.#deps;
+    const { role, term, commitIndex } = status.raft;
+    const own = { ...health, nodeId: status.id, address: address(), role, term, commitIndex };
+    return toClusterFacts(status, node.view(), own, this.#survey.reports, isForOperator);
   }
 
   #encodeTimeline(atMs: number): string {
@@ -326,18 +325,16 @@ export class LiveView {
 
   /** Updates the cluster view: its status, timeline and charts. */
   #updateClusterView(status: NodeStatus, atMs: number): void {
-    const { node, health, saveSeconds } = this.#deps;
+    const { node, errors, health, saveSeconds } = this.#deps;
     const isDue =
       atMs - this.#clusterUpdatedAtMs >= clusterIntervalMs || this.#clusterUpdatedAtMs === 0;
     const isSampled = atMs - this.#sampledAtMs >= sampleIntervalMs || this.#sampledAtMs === 0;
     if (!isDue && !isSampled) return;
     const nodeHealth = health();
-    this.#heartbeats.updateFromAppliedFiles(
-      node.view(),
-      status.workRevision,
-      listMembers(status.membership),
-      atMs,
-    );
+    const { addresses } = status.raft.membership;
+    const others =
+      this.#viewers.size === 0 ? [] : [...addresses].filter(([id]) => id !== status.id);
+    this.#survey.update(new Map(others), (error) => errors.report('web', error, 'survey'));
     const messages: string[] = [];
     if (this.#timeline.observe(toClusterObservation(status, nodeHealth), atMs))
       messages.push(this.#encodeTimeline(atMs));
@@ -350,17 +347,23 @@ export class LiveView {
         messages.push(encodeWebMessage({ kind: 'samples', all: false, samples: [sample] }));
     }
     if (isDue) this.#clusterUpdatedAtMs = atMs;
+    if (this.#viewers.size === 0) return;
+    const facts = this.#clusterFacts(status, false, nodeHealth);
+    const alarmCount = facts.alarms.length;
     // Only operators see the details of alarms.
     const factsByRole = new Map<boolean, string>();
     const encodeFacts = (isOperator: boolean): string => {
       const encoded =
         factsByRole.get(isOperator) ??
-        encodeWebMessage(this.#clusterFacts(status, isOperator ? health(true) : nodeHealth));
+        encodeWebMessage(isOperator ? this.#clusterFacts(status, true) : facts);
       factsByRole.set(isOperator, encoded);
       return encoded;
     };
     for (const viewer of this.#viewers) {
-      if (!viewer.showsCluster || !viewer.hasCapacity) continue;
+      if (!viewer.hasSentHello || !viewer.hasCapacity) continue;
+      if (viewer.alarmCount !== alarmCount) viewer.queueMessage({ kind: 'alarms', alarmCount });
+      viewer.alarmCount = alarmCount;
+      if (!viewer.showsCluster) continue;
       if (viewer.needsClusterViewSent) {
         this.#sendCluster(viewer);
         continue;
@@ -368,65 +371,5 @@ export class LiveView {
       for (const message of messages) viewer.queueMessage(message);
       if (isDue) viewer.queueMessage(encodeFacts(viewer.isOperator));
     }
-  }
-}
-
-type HeartbeatRecord = {
-  readonly appliedFileRevision: Revision;
-  readonly seenAtMs: number;
-  /** Since when the member has had a committed change to report, or `null` if it is up to date. */
-  readonly behindSinceMs: number | null;
-  /** How long the member took to report the previous change, or `null` if unknown. */
-  readonly lastReportDelayMs: number | null;
-};
-
-/**
- * Tracks when each member last reported its progress in `/ctl/node/ID/applied`, which is all that a
- * follower knows about other followers. A member with nothing new to report does not write. Times
- * come from this node's clock and are only as precise as the polling interval.
- */
-export class MemberHeartbeats {
-  #recordByNodeId = new Map<NodeId, HeartbeatRecord>();
-
-  /** @param workRevision The latest revision that is not itself a progress report. */
-  updateFromAppliedFiles(
-    view: View,
-    workRevision: Revision,
-    ids: readonly NodeId[],
-    nowMs: number,
-  ): void {
-    const next = new Map<NodeId, HeartbeatRecord>();
-    for (const id of ids) {
-      const file = fileAt(view, nodeFile(id, 'applied'));
-      if (file === null) continue;
-      const { body, changed: revision } = file;
-      const before = this.#recordByNodeId.get(id);
-      const isSame = before?.appliedFileRevision === revision;
-      const owedSinceMs = before?.behindSinceMs ?? null;
-      const isBehind = Number(decodeUtf8(body.subarray(0, 20))) < workRevision;
-      next.set(id, {
-        appliedFileRevision: revision,
-        seenAtMs: isSame ? before.seenAtMs : nowMs,
-        behindSinceMs: isBehind ? ((isSame ? owedSinceMs : null) ?? nowMs) : null,
-        lastReportDelayMs:
-          isSame || owedSinceMs === null
-            ? (before?.lastReportDelayMs ?? null)
-            : nowMs - owedSinceMs,
-      });
-    }
-    this.#recordByNodeId = next;
-  }
-
-  /**
-   * Returns the time since the member's last report and how overdue the next one is, or `null` if
-   * unknown.
-   */
-  get(id: NodeId, nowMs: number): { readonly ageMs: number; readonly overdueMs: number } | null {
-    const record = this.#recordByNodeId.get(id);
-    if (record === undefined) return null;
-    const { seenAtMs, behindSinceMs, lastReportDelayMs } = record;
-    const isKnown = behindSinceMs !== null && lastReportDelayMs !== null;
-    const overdueMs = isKnown ? Math.max(0, nowMs - behindSinceMs - lastReportDelayMs) : 0;
-    return { ageMs: nowMs - seenAtMs, overdueMs };
   }
 }

@@ -64,6 +64,8 @@ export type WebMessage =
   | SamplesMessage
   | ReportMessage
   | LeaseTimesMessage
+  /** Sent to every page when the number changes. A stream starts with 0. */
+  | { readonly kind: 'alarms'; readonly alarmCount: number }
   /**
    * The request was invalid or exceeded a limit. `list` names the list that was not opened, if any.
    */
@@ -160,7 +162,7 @@ export type FileCard = {
      * The last writer and the time, formatted for display. `null` if unknown or written by the
      * cluster itself.
      */
-    readonly by: string | null;
+    readonly by: { readonly client: string; readonly timeMs: number } | null;
     readonly etcd: EtcdFacts | null;
     /** True if the file has a lease that this client may not see or use. */
     readonly hasForeignLease: boolean;
@@ -175,11 +177,11 @@ export type FileCard = {
 
 export type ClusterFacts = {
   readonly kind: 'cluster';
-  /**
-   * Whether writes succeed, and how many more voters can fail. `null` unless this node is the
-   * leader.
-   */
-  readonly judgement: { readonly writes: boolean; readonly failureTolerance: number } | null;
+  /** `null` while it depends on a member that has yet to respond. */
+  readonly judgement: {
+    readonly verdict: 'healthy' | 'degraded' | 'unhealthy';
+    readonly failureTolerance: number;
+  } | null;
   readonly members: readonly MemberFacts[];
   readonly emptySlots: readonly string[];
   readonly changePending: boolean;
@@ -203,27 +205,12 @@ export type MemberFacts = {
   readonly version: string | null;
   readonly part: 'leader' | 'voter' | 'spare' | 'parked';
   readonly slot: string | null;
-  /**
-   * The number of committed entries that the member is missing. `null` unless this node is the
-   * leader.
-   */
+  /** True if it does not respond to this node or to the leader. */
+  readonly isSilent: boolean;
+  /** The number of committed entries that the member is missing, or `null` if unknown. */
   readonly lagEntries: number | null;
-  /**
-   * The member's lag in revisions when it last wrote `/ctl/node/ID/applied`, or `null` if it has
-   * not.
-   */
-  readonly lagRevisions: number | null;
-  /**
-   * The time since this node heard from the member, or `null` if unknown. Followers hear only from
-   * the leader.
-   */
+  /** The time since the leader heard from the member, or `null` if unknown. */
   readonly silentMs: number | null;
-  /**
-   * The time since the member last wrote `/ctl/node/ID/applied`, or `null` if unknown.
-   * `pulseLateMs` is how overdue its next write is.
-   */
-  readonly pulseMs: number | null;
-  readonly pulseLateMs: number | null;
 };
 
 export type TimelineEntry = {

@@ -45,6 +45,7 @@ export class Viewer {
   selectedPath: Path | null = null;
   /** True if the selected file must be sent. */
   needsSelectedFileSent = false;
+  alarmCount = 0;
   showsCluster = false;
   needsClusterViewSent = false;
   clusterViewSentAtMs = Number.NEGATIVE_INFINITY;
@@ -121,7 +122,7 @@ export class Viewer {
     if (before === undefined) {
       const others = [...this.#subscriptionByListId.values()];
       const filters = others.filter((each) => each.name.kind === 'filter').length;
-      if (others.length >= limits.webListsMax) {
+      if (name.kind !== 'filter' && others.length - filters >= limits.webListsMax) {
         return `No more than ${limits.webListsMax} directories can be open at once`;
       }
       if (name.kind === 'filter' && filters >= limits.webFiltersMax) {

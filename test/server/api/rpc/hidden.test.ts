@@ -169,6 +169,7 @@ class Fixture {
       node: this.node,
       clock: this.clock,
       health: () => this.#server.health(),
+      queryHealth: async () => null,
       obstacles: () => this.#server.obstacles(),
       address: () => '',
       version: 'test',

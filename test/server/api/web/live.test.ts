@@ -143,7 +143,7 @@ test('sends the cluster view its members, timeline and two minutes of samples', 
   await served.pass(100);
   expect(page.all('cluster')).toEqual([]);
   page.ask({ kind: 'cluster', on: true });
-  expect(page.last('cluster').judgement).toEqual({ writes: true, failureTolerance: 0 });
+  expect(page.last('cluster').judgement).toEqual({ verdict: 'degraded', failureTolerance: 0 });
   expect(page.last('cluster').members).toMatchObject([
     { id: 'AAAABBBBCCCCDDDD', part: 'leader', address: '127.0.0.1:8046' },
     { id: 'BBBBCCCCDDDDEEEE', part: 'spare', address: '127.0.0.1:8047' },

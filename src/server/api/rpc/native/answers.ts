@@ -22,14 +22,18 @@ import type {
 import type { ClientNode, NodeStatus } from '../../../node/index.ts';
 import type { WriteRequest } from './writes.ts';
 
+/** A node's health, with its place in the cluster. */
+export type MemberReport = NodeHealth &
+  Pick<NodeReport, 'nodeId' | 'address' | 'role' | 'term' | 'commitIndex'>;
+
 /** Information about a node that its `NodeHandle` does not have. */
 export type NodeInfo = {
   readonly address: () => string;
   readonly version: string;
   /** The process that hosts the node, if there is one. */
   readonly host?: Host;
-  /** Requests the health of another node. Resolves to `null` unless it responds as the leader. */
-  readonly queryLeaderHealth?: (address: string) => Promise<NodeHealth | null>;
+  /** Requests the health of another node. Resolves to `null` if it does not respond. */
+  readonly queryHealth?: (address: string) => Promise<MemberReport | null>;
   /** Passes a query on to another node. @throws ClusterError */
   readonly surveyNode?: (
     address: string,

@@ -1,9 +1,9 @@
 // The routes from which the web view reads whole files and their history. They read this node's state,
 // filtered by the client's permissions, and may change in any release.
-import { limits, must } from '../../../../base/index.ts';
+import { limits, must, noLease } from '../../../../base/index.ts';
 import { compileGlob, rootPath } from '../../../../core/paths/index.ts';
 import { fileAt, listMatches, type Scan, scanEach } from '../../../../core/tree/index.ts';
-import { formatWrittenBy } from '../../../../protocol/native/index.ts';
+import { formatClient } from '../../../../protocol/native/index.ts';
 import { scanFileChange, scanHistory } from '../index.ts';
 import {
   type JsonRoute,
@@ -25,19 +25,22 @@ function* readFile({ node, query }: RouteRequest): Scan<ScanResult> {
   const { revision } = view;
   const file = fileAt(view, path);
   if (file !== null) {
-    const { by, changed, lease, wallSeconds } = file;
-    const author = by && formatWrittenBy({ ...by, time: wallSeconds * 1000 });
+    const { by, changed, lease } = file;
+    const author = by && formatClient(by);
     return toJson(([body]) => ({ revision, file: { body, changed, lease, by: author } }), [file]);
   }
   const glob = must(compileGlob(`${path === rootPath ? '' : path}/**`), 'the glob is valid');
   const paths: string[] = [];
+  const leased = { count: 0, paths: [] as string[] };
   let count = 0;
   yield* scanEach(listMatches(view, glob), null, (match) => {
     if (paths.length < samplePaths) paths.push(match.path);
+    const isLeased = view.files.get(match.path)?.lease !== noLease;
+    if (isLeased && ++leased.count <= samplePaths) leased.paths.push(match.path);
     return ++count <= limits.webCountedFilesMax;
   });
   const isCapped = count > limits.webCountedFilesMax;
-  const below = { count: isCapped ? count - 1 : count, isCapped, paths };
+  const below = { count: isCapped ? count - 1 : count, isCapped, paths, leased };
   return toJson(() => ({ revision, file: null, below }));
 }
 

@@ -109,6 +109,7 @@ export class WebListener {
       clock,
       errors,
       health: (isForOperator) => server.health(isForOperator),
+      queryHealth: (address) => server.queryHealth(address),
       obstacles: () => server.obstacles(),
       address: deps.nodeAddress,
       version: server.version,
@@ -198,7 +199,7 @@ export class WebListener {
     const refusal = this.#getHostRefusal(request);
     if (refusal !== null) return sendText(response, 403, `${refusal}\n`);
     const path = getRequestPath(request);
-    const handler = this.#findHandler(path, (request.url ?? '').endsWith('?plain'));
+    const handler = this.#findHandler(path, request);
     const methods = this.#isOffer(path) ? ['POST'] : ['GET', 'HEAD'];
     if (!methods.includes(request.method ?? '')) {
       response.setHeader('allow', methods.join(', '));
@@ -238,7 +239,7 @@ export class WebListener {
   }
 
   /** Returns the handler for a path, or `null` if there is none. */
-  #findHandler(path: string, wantsPlain: boolean): RequestHandler | null {
+  #findHandler(path: string, { headers, url = '' }: IncomingMessage): RequestHandler | null {
     if (path.startsWith(assetsPath)) {
       const name = path.slice(assetsPath.length);
       return this.#withAuthenticationUnlessEditable((request, response) =>
@@ -260,8 +261,10 @@ export class WebListener {
       );
     }
     const isView = viewPattern.test(path);
-    if (!isView && !path.endsWith('/')) return null;
-    if (wantsPlain && !isView) {
+    // A person may omit the slash. A program has probably mistaken the port, and must not get a page.
+    const isTyped = headers.accept?.includes('text/html') && parsePath(decodeOrKeep(path)) !== null;
+    if (!isView && !path.endsWith('/') && !isTyped) return null;
+    if (url.endsWith('?plain') && path.endsWith('/') && !isView) {
       return this.#withAuthentication((_, response, { node, scope }) =>
         respondWithScan(this.#deps.server, response, {
           headers: pageHeaders,

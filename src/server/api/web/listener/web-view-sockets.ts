@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { type RawData, type WebSocket, WebSocketServer } from 'ws';
 import { limits, unmapIpv4Address } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
+import { describeHolders, toHolderQuery } from '../../../../protocol/native/index.ts';
 import { getSocketMemory } from '../../http/index.ts';
 import type { ConnectionLimiter } from '../../listeners/index.ts';
 import {
@@ -186,15 +187,26 @@ export class WebViewSockets {
     webSocket.once('close', cancel);
   }
 
-  #serveLive(webSocket: WebSocket, sink: WebSink, { node, scope }: ClientPermissions): void {
+  #serveLive(webSocket: WebSocket, sink: WebSink, permissions: ClientPermissions): void {
     const { liveView, server } = this.#deps;
+    const { node, scope } = permissions;
+    const describe = async (paths: readonly string[]) => {
+      const client = server.createClient(permissions, () => {}, '');
+      const survey = server.configSurveyor.survey(client, toHolderQuery(paths));
+      return describeHolders(await survey.finally(() => client.close()));
+    };
     const connections = function* () {
       for (const port of server.clientPorts)
         for (const { report } of port.listOpenConnections()) yield report;
     };
     // All operators share their reports, which must not depend on the first one keeping its role.
     const sharedScope = scope() === null ? () => null : scope;
-    const stream = liveView.open(sink, { node, scope: sharedScope, connections });
+    const stream = liveView.open(sink, {
+      node,
+      scope: sharedScope,
+      connections,
+      describeHolders: describe,
+    });
     webSocket.once('close', () => stream.onClosed());
     webSocket.on('message', (data: RawData, isBinary) => {
       if (isBinary || !(data instanceof Buffer))

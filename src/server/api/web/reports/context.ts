@@ -3,6 +3,7 @@ import type { Path } from '../../../../core/paths/index.ts';
 import type { File, Lease, TreeState, View } from '../../../../core/tree/index.ts';
 import type { ConnectionReport } from '../../../../protocol/native/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
+import type { DescribeHolders } from './holder-names.ts';
 
 /** The permissions of a viewer that is not an operator. */
 type ViewerScope = {
@@ -15,6 +16,7 @@ export type ViewerAccess = Pick<ReportContext, 'connections'> & {
   /** The node, filtered by the secret's permissions. */
   readonly node: ClientNode;
   readonly scope: () => ViewerScope | null;
+  readonly describeHolders: DescribeHolders;
 };
 
 /** The inputs of a report, all at one revision. */
@@ -29,6 +31,7 @@ export type ReportContext = {
   /** See `shouldRankByMemory`. */
   readonly isMemoryFullest: () => boolean;
   readonly previewValue: (path: string, file: File) => string;
+  readonly getHolderName: (path: string, file: File) => string;
 };
 
 /** Shortens text that a client supplied, to bound the size of a row. */

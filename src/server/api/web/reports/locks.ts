@@ -16,6 +16,7 @@ const toSearchTexts = (context: ReportContext, { path, file, token }: StoredEntr
   path,
   context.previewValue(path, file),
   file.by ? formatClient(file.by) : '',
+  context.getHolderName(path, file),
   String(token),
 ];
 

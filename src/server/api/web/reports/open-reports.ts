@@ -1,4 +1,5 @@
 import {
+  ClusterError,
   type ErrorBoundary,
   type InternalErrors,
   type LeaseId,
@@ -18,6 +19,7 @@ import type { ValueLoader } from '../value-loader.ts';
 import { encodeWebMessage, type Viewer } from '../viewer.ts';
 import { reportCluster } from './cluster.ts';
 import type { ReportContext } from './context.ts';
+import { type DescribeHolders, HolderNames } from './holder-names.ts';
 import { reportLease, reportLeases } from './leases.ts';
 import { reportLock, reportLocks } from './locks.ts';
 import { reportRoutes } from './routes.ts';
@@ -34,7 +36,8 @@ export type OpenReportsDeps = {
   readonly errors: InternalErrors;
   readonly lane: Lane;
   readonly tableMemory: ServiceTableMemory;
-  readonly createContext: () => Omit<ReportContext, 'previewValue'>;
+  readonly createContext: () => Omit<ReportContext, 'previewValue' | 'getHolderName'>;
+  readonly describeHolders: DescribeHolders;
   readonly loadValues: ValueLoader;
 };
 
@@ -70,11 +73,13 @@ export class OpenReports {
   readonly #reportByQuery = new Map<string, SharedReport>();
   #serviceCache: ServiceCache | null = null;
   #previews = new ValuePreviews();
+  readonly #holderNames: HolderNames;
   #runningScan: { cancel: Cancel | null } | null = null;
   #pausedUntilMs = 0;
 
   constructor(deps: OpenReportsDeps) {
     this.#deps = deps;
+    this.#holderNames = new HolderNames(deps.describeHolders);
   }
 
   /** Replaces the page's report, or closes it if `query` is `null`. */
@@ -140,6 +145,10 @@ export class OpenReports {
       this.#pausedUntilMs = startMs + (clock.now() - startMs) * limits.webTickShare;
       if (!node.isServing()) return;
       this.#send(report, result);
+      this.#holderNames.loadMissing().catch((error: unknown) => {
+        // The next scan asks again.
+        if (!(error instanceof ClusterError)) errors.report('web', error, 'holders');
+      });
       this.#fetchAndSendLeaseTimes(report, listLeases(result));
     };
     running.cancel = runScan(lane, this.#compute(report), done, (error) => {
@@ -177,7 +186,11 @@ export class OpenReports {
   *#compute(report: SharedReport): Scan<Report> {
     const { clock, createContext, errors, tableMemory } = this.#deps;
     const { query } = report;
-    const context = { ...createContext(), previewValue: this.#previews.get };
+    const context = {
+      ...createContext(),
+      previewValue: this.#previews.get,
+      getHolderName: this.#holderNames.get,
+    };
     report.scannedRevision = context.view.revision;
     if (!usesServices(query.name)) return yield* otherReports[query.name](context, query);
     const nowMs = clock.now();

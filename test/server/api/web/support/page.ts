@@ -87,6 +87,7 @@ export class LiveViewFixture {
       node: this.node,
       clock: this.clock,
       health: (isForOperator) => getNodeHealth(this.node, host, new Map(), isForOperator),
+      queryHealth: async () => null,
       obstacles: () => listObstacles(this.node, null),
       address: () => '127.0.0.1:8046',
       version: 'test',

@@ -1,0 +1,97 @@
+// @slow
+// The web view on a follower of three real nodes, which `doozer init` has set up with TLS.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type Doozerd, freeAddresses, Scratch } from '../../firedrills/support/processes.ts';
+import { eventually } from '../support/until.ts';
+import { Chromium, hasBrowser } from './support/browser.ts';
+import { expectToFit } from './support/reports.ts';
+
+const chromium = new Chromium();
+
+describe.runIf(hasBrowser)('on a follower', () => {
+  chromium.runForTests();
+  let scratch: Scratch;
+  let addresses: string[];
+  let webAddresses: string[];
+  const nodes: Doozerd[] = [];
+  const readSetting = (file: string, name: string) =>
+    readFileSync(join(scratch.folder, file), 'utf8').match(`\n${name}'(.*)'`)[1];
+  const doozer = (...args: string[]) =>
+    scratch.doozer(readSetting('web.env', 'export DOOZER_URI='), args);
+
+  function start(i: number): void {
+    const own = ['--listen', addresses[i], '--web', webAddresses[i], '--data-dir', `./${i}`];
+    const args = ['--config', 'web.yaml', ...own, '--web-edit', '-timeout', '0'];
+    nodes[i] = scratch.doozerd(addresses[i], args);
+  }
+
+  /** Waits for a healthy cluster, and opens a page on a follower. */
+  async function open(urlPath: string) {
+    const status = await eventually(async () => {
+      const parsed = JSON.parse(String((await doozer('status', '--json')).stdout));
+      expect([parsed.verdict, parsed.failureTolerance]).toEqual(['healthy', 1]);
+      return parsed;
+    });
+    const leader = addresses.indexOf(status.members.find(({ part }) => part === 'leader').address);
+    const [follower, other] = [0, 1, 2].filter((i) => i !== leader);
+    const page = await chromium.page({ ignoreHTTPSErrors: true });
+    await page.goto(`https://${webAddresses[follower]}${urlPath}`);
+    await page.fill('#secret', readSetting('web.yaml', 'secret: '));
+    await page.keyboard.press('Enter');
+    return { page, leader, other };
+  }
+
+  beforeAll(async () => {
+    scratch = new Scratch();
+    [addresses, webAddresses] = [await freeAddresses(3), await freeAddresses(3)];
+    await scratch.doozer('', ['init', 'web', '--seed', addresses.join(), '--backup', 'none']);
+    for (const i of [0, 1, 2]) start(i);
+  });
+  afterAll(() => scratch.cleanUp());
+
+  test('gives the verdict of doozer status, and keeps the badge live on every tab', async () => {
+    const { page, other } = await open('/$cluster');
+    await page.waitForSelector('.members p:has-text("healthy: it accepts writes and tolerates 1")');
+    await page.click('nav >> text=Tree');
+    await nodes[other].kill();
+    await page.waitForSelector('nav .badge');
+    await page.click('nav >> text=Cluster');
+    await page.waitForSelector('.members p:has-text("degraded"):has-text("no voter failure")');
+    await page.waitForSelector(
+      `.alarms li:has-text("voter-silent"):has-text("${addresses[other]}")`,
+    );
+    await page.waitForSelector(`tr.silent:has-text("${addresses[other]}") td:text-is("unknown")`);
+    expect(await page.textContent('.members p')).not.toContain('No alarms');
+
+    await expectToFit(page);
+    const countLines = (cell) => {
+      const range = document.createRange();
+      range.selectNode(cell.firstChild);
+      return range.getClientRects().length;
+    };
+    expect(await page.locator('.members td.mono').first().evaluate(countLines)).toBe(1);
+
+    await page.click('nav >> text=Locks');
+    start(other);
+    await page.waitForSelector('nav .badge', { state: 'detached' });
+  });
+
+  test('saves over TLS after the leader has failed', async () => {
+    const { page, leader } = await open('/edited/');
+    await page.click('button:text-is("Create this file")');
+    await page.waitForSelector('#editor:focus');
+    await page.keyboard.type('after the failover');
+    await page.keyboard.press('Control+Enter');
+    await page.waitForSelector('dialog');
+    await nodes[leader].kill();
+    const outcome = '.notice .good, dialog .confirm[aria-disabled=false]';
+    await eventually(async () => {
+      await page.evaluate(() => document.querySelector<HTMLElement>('dialog .confirm')?.click());
+      await page.waitForSelector(outcome);
+      expect(await page.locator('#editor').count()).toBe(0);
+    });
+    expect(String((await doozer('cat', '/edited')).stdout)).toBe('after the failover');
+  });
+});
