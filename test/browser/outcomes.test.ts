@@ -94,17 +94,17 @@ describe.runIf(hasBrowser)('the console', () => {
     await set('/busy/a');
     await site.client.set('/busy/leased', '', { lease: await site.client.grant(600_000) });
     const page = await site.openShared('/busy/');
-    const held = Promise.withResolvers<() => Promise<void>>();
-    await page.route(/\$api/, (route) => held.resolve(() => route.continue()), { times: 1 });
+    const held = [];
+    await page.route(/\$api/, (route) => held.push(route), { times: 1 });
     await press(page, 'Delete directory');
     await page.waitForSelector(
       'dialog :text("Undo will not restore 1 file"):has-text("/busy/leased")',
     );
     await page.keyboard.type('busy\n');
-    const proceed = await held.promise;
+    await until(() => held.length > 0);
     for (let i = 0; i < 3; i++) await page.keyboard.press('Escape');
     await waitForError(page, 'This cannot be cancelled');
-    await proceed();
+    await held[0].continue();
     await waitForNotice(page, 'Deleted 2 files');
   });
 

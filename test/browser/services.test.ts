@@ -30,13 +30,15 @@ describe.runIf(hasBrowser)('in a browser', () => {
 
   test('does not give the age of its last state to an instance that has gone', async () => {
     const lease = await site.client.grant(600_000);
-    await site.client.set('/service/brief/a', '{"address":"10.0.0.7:80"}', { lease });
+    await site.client.set('/service/brief/a', '{"address":"10.0.0.7:80","lengthMs":600000}', {
+      lease,
+    });
     await register('brief/b', 8);
     const page = await site.open('/$services/brief');
-    await page.waitForSelector(`${row('a')} [data-label=for]:has-text("s")`);
+    await page.waitForSelector(`${row('/service/brief/a')} [data-label=for]:has-text("s")`);
     await site.client.revoke(lease);
-    await page.waitForSelector(`${row('a')} .status:text-is("gone")`);
-    expect(await page.textContent(`${row('a')} [data-label=for]`)).not.toMatch(/\d/);
+    await page.waitForSelector(`${row('/service/brief/a')} .status:text-is("gone")`);
+    expect(await page.textContent(`${row('/service/brief/a')} [data-label=for]`)).not.toMatch(/\d/);
     await site.client.deleteTree('/service/brief');
   });
 

@@ -64,6 +64,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   writeLock: (client, bounds) => client.writeLock('/a', bounds),
   semaphore: (client, bounds) => client.semaphore('/a', 2, bounds),
   lead: (client, bounds) => client.lead('/a', '', () => {}, bounds).then(() => ({ done: true })),
+  share: (client, bounds) => client.share('/a', 1, () => {}, bounds).then(() => ({ done: true })),
   getJson: (client, bounds) => client.getJson('/a', bounds),
   setJson: (client, bounds) => client.setJson('/a', 1, bounds),
   update: (client, bounds) => client.update('/a', () => '', bounds),
@@ -120,7 +121,7 @@ const numbered = [
 
 /** The expected outcome of an abort. A stream ends without an error. */
 const expectedOutcome = (name: string): unknown =>
-  ['watch', 'watchTransactions', 'follow', 'observe', 'lead'].includes(name)
+  ['watch', 'watchTransactions', 'follow', 'observe', 'lead', 'share'].includes(name)
     ? { done: true }
     : {
         ...{ code: 'ERR_CANCELLED', cause: abortReason },

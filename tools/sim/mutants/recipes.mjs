@@ -112,8 +112,8 @@ export const recipes = [
     test: 'test/client/locks/lock.test.ts',
     edits: [
       [
-        "return when.created(this.path, '=', this.token);",
-        "return when.created(this.path, '>', -1);",
+        "const guard = when.created(this.path, '=', this.token);",
+        "const guard = when.created(this.path, '>', -1);",
       ],
     ],
   },

@@ -112,7 +112,10 @@ test('sends a file with its body, revisions and lease, and again when it changes
   const { file } = page.last('file');
   expect([...(file?.body ?? '')].map((c) => c.charCodeAt(0))).toEqual([...body]);
   expect(file).toMatchObject({ bytes: 4, created: 1, changed: 2 });
-  expect(file?.by).toBe('deploy at 10.0.0.7, 2026-12-23T14:05:07Z');
+  expect(file?.by).toEqual({
+    client: 'deploy at 10.0.0.7',
+    timeMs: Date.parse('2026-12-23T14:05:07Z'),
+  });
   expect(file?.lease).toEqual({ id: lease, lengthMs: 5000, files: 1, isSession: false });
   page.forget();
   served.node.set('/other', '');
@@ -190,7 +193,8 @@ test('shows no files until the node allows local reads', async () => {
   page.ask({ kind: 'open', list: 'd/', pages: 1 });
   page.ask({ kind: 'look', path: '/a' });
   await served.pass(1000);
-  const countOthers = () => page.told.filter(({ kind }) => kind !== 'now').length;
+  const countOthers = () =>
+    page.told.filter(({ kind }) => kind !== 'now' && kind !== 'alarms').length;
   expect(countOthers()).toBe(0);
   served.node.allowLocalReads();
   await served.pass(1000);
