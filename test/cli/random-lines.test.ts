@@ -107,7 +107,10 @@ describe('random command lines', () => {
         const fatal = errorMessages.filter((line) => !line.includes('no such file or directory'));
         expect(fatal.length).toBeLessThanOrEqual(1);
         expect(terminal.errors).not.toMatch(traces);
-        if (status === 2 || status === 127) expect(errorMessages).not.toHaveLength(0);
+        // A report of health, as from `backup status`, explains its status on standard output.
+        const isReport = status === 2 && /is unhealthy|"verdict":"unhealthy"/.test(terminal.output);
+        if ((status === 2 || status === 127) && !isReport)
+          expect(errorMessages).not.toHaveLength(0);
       });
       await fc.assert(lines, { numRuns });
       tally.print('doozer', began);
