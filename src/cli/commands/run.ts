@@ -307,12 +307,14 @@ async function show(
     '../../agent/supervisor/index.ts'
   );
   const isOverdue = isSuccessorOverdue(folder);
+  const health = view.record?.health;
   const problem = findRunProblem({
     state: view.record?.state ?? null,
     isRunning: view.program !== null,
     isSupervised: view.keepers.length > 0 && !isOverdue,
     isSuspended: view.stopped.length > 0,
-    isFailing: view.record?.health?.state === 'failing',
+    // A program that has failed every check since its start is still `unknown`, but has a reason.
+    isFailing: health?.state === 'failing' || (health?.state === 'unknown' && health.reason !== ''),
     isQueued:
       typeof others !== 'string' &&
       view.keepers.some((pid) => others?.queue.some((entry) => entry.endsWith(` ${pid}`))),

@@ -144,6 +144,8 @@ function formatNextStep({
     if (program !== null && address !== undefined && record?.health?.state !== 'passing') {
       return `unless it is still starting, make the program listen on ${address}, or add --advertise 127.0.0.1 if it listens only there; --port does not set PORT`;
     }
+    if (record?.health?.state === 'unknown' && record.health.reason !== '' && program !== null)
+      return `unless it is still starting, fix the cause, then run \`doozer run --restart ${name}\``;
     if (record?.health?.state === 'failing' || program === null) {
       return `check the output below, fix the cause, then run \`doozer run --restart ${name}\``;
     }

@@ -1,6 +1,7 @@
 // @slow
-// `doozer run --logs`, `--signal` and `--forget`.
-import { existsSync } from 'node:fs';
+// `doozer run NAME`, with `--logs`, `--signal` and `--forget`.
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readLog } from '../../../src/agent/supervisor/index.ts';
 import { OutputLog } from '../../../src/agent/supervisor/output/log.ts';
@@ -33,6 +34,20 @@ it('signals a run, follows its output until it stops, and then forgets it', asyn
   expect(await run('--signal', 'HUP')).toEqual([1, expect.stringContaining('is not running')]);
   expect(await run('--forget')).toEqual([0, 'web is forgotten\n']);
   expect(existsSync(folder.path)).toBe(false);
+});
+
+it('exits with 1 until the program has passed its first health check', async () => {
+  const { now, start, state } = createTestRun();
+  const ready = join(state, 'ready');
+  start(['sleep', '1000'], '--check', `cmd:test -e ${ready}`);
+  await until(() => Boolean(now()?.record?.health?.reason), 'a failed check');
+  expect(await command(state).result).toEqual([
+    1,
+    expect.stringMatching(/it is not healthy\n+next +unless it is still starting/),
+  ]);
+  writeFileSync(ready, '');
+  await until(() => now()?.record?.health?.state === 'passing', 'a passing check');
+  expect((await command(state).result)[0]).toBe(0);
 });
 
 it('forgets a run with unsaved data only with --force', async () => {
