@@ -23,7 +23,7 @@ import { ignoreDebugSignal } from './process/debug-signal.ts';
 import { recordInherited } from './process/inherited.ts';
 import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
-import { createProgram } from './program/doozer.ts';
+import { createProgram, isOriginalCommand } from './program/doozer.ts';
 import type { Act } from './subcommand.ts';
 import { ClosedOutput, processTerminal, type Terminal } from './terminal.ts';
 import { releaseVersion } from './version.ts';
@@ -101,6 +101,9 @@ export async function dispatch(
   if (isGroup && args.length > 0) throw unknownCommandError(line);
   if (isSwitchOn(given, 'help')) return terminal.write(formatHelp(command));
   if (problem !== null) throw optionError(command, problem);
+  // The original's commands ignore it. Elsewhere, `put /a --version 5` would store "5".
+  if (isSwitchOn(given, 'version') && !isOriginalCommand(command))
+    throw optionError(command, { reason: '-v and --version work only without a command' });
   try {
     await program.parseAsync(toCommanderWords(line, toDialect(program)), { from: 'user' });
   } catch (error) {

@@ -378,6 +378,14 @@ describe('the doozer command line', () => {
     expect([status, output]).toEqual([0, expect.stringMatching(/^doozer \d+\.\d+\.\d+\n$/)]);
   });
 
+  it.each(['put /a --version 5', 'rm -v 3 /a', 'config get /a --version'])(
+    'refuses %s, instead of ignoring the option',
+    async (line) => {
+      const { errors, status } = await run(line.split(' '));
+      expect([status, errors]).toEqual([2, expect.stringContaining('only without a command')]);
+    },
+  );
+
   it('prints its usage on standard output for -h', async () => {
     const { errors, output, status } = await run(['-h']);
     expect([status, errors]).toEqual([0, '']);

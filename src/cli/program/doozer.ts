@@ -46,6 +46,9 @@ Environment:
 `;
 
 const originalCommands = 'add del find get help nop rev self set stat touch wait watch'.split(' ');
+
+export const isOriginalCommand = (command: Command): boolean =>
+  command.parent?.parent === null && originalCommands.includes(command.name());
 /** Every command of the original doozer accepts these, even if it does not use them. */
 const originalOptions = ['-r <rev>', '-t <duration>'].map((flags) => new Option(flags).hideHelp());
 
@@ -85,7 +88,7 @@ function assemble(act: Act, groups: readonly ((program: Command, act: Act) => vo
     .configureOutput({ writeErr: () => {} })
     .exitOverride();
   for (const addCommands of groups) addCommands(program, act);
-  for (const command of program.commands.filter((one) => originalCommands.includes(one.name()))) {
+  for (const command of program.commands.filter(isOriginalCommand)) {
     for (const option of originalOptions)
       if (!command.options.some(({ short }) => short === option.short)) command.addOption(option);
   }
