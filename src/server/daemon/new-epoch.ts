@@ -53,12 +53,12 @@ export async function newEpoch(
   const { afterEpoch = 0, backup, mode } = request;
   const known = backup &&
     mode !== 'copy' && {
-      readKnownEpochs: async (from: Lineage, log: OwnLog) => {
+      readKnownEpochs: async (from: Lineage, log: OwnLog, successorEpoch: number) => {
         const backupStore = await openBackupStore(backup, process.env, directory);
         await requireStoreOwner(backupStore.store, from.clusterId);
         return readKnownEpochs({ ...backupStore, clock: systemClock() }, from, log, {
           isForced: mode === 'forced',
-          afterEpoch,
+          afterEpoch: Math.max(afterEpoch, successorEpoch),
           // They would object, although they have just confirmed that they have no quorum.
           hasTolerableMembers: () => others.some(isRunning),
         });

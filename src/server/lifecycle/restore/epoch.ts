@@ -9,6 +9,7 @@ import {
   listVoters,
   type Membership,
   type NodeId,
+  sameLineage,
   soleMembership,
 } from '../../../base/index.ts';
 import { replicaFile } from '../../../core/paths/index.ts';
@@ -49,9 +50,13 @@ export type EpochDeps = {
   readonly remedy?: string;
   /**
    * Returns the latest epoch, index and revision known outside this data directory. By default only
-   * local information is used.
+   * local information is used. `successorEpoch` is that of the successor which the node has recorded, or 0.
    */
-  readonly readKnownEpochs?: (from: Lineage, log: OwnLog) => Promise<KnownEpochs>;
+  readonly readKnownEpochs?: (
+    from: Lineage,
+    log: OwnLog,
+    successorEpoch: number,
+  ) => Promise<KnownEpochs>;
   /** Starts an independent cluster with a new id. Do not combine it with `readKnownEpochs`. */
   readonly isCopy?: boolean;
 };
@@ -135,10 +140,11 @@ export async function startEpoch(
       });
     const id = generateLineageId(deps.random);
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
-    const known = await deps.readKnownEpochs?.(from, {
-      ...recovered,
-      startIndex: getEpochStart(before),
-    });
+    const known = await deps.readKnownEpochs?.(
+      from,
+      { ...recovered, startIndex: getEpochStart(before) },
+      await readSuccessorEpoch(wal, from),
+    );
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
     const to = deps.isCopy
       ? { clusterId: clusterId(id), epoch: 1, epochId: '' }
@@ -186,6 +192,11 @@ export async function startEpoch(
   } finally {
     await Promise.resolve(withdrawIntent?.()).finally(() => wal.stop());
   }
+}
+
+async function readSuccessorEpoch(wal: Wal, own: Lineage): Promise<number> {
+  const conflict = await wal.readConflict();
+  return conflict?.successor && sameLineage(conflict.lineage, own) ? conflict.successor.epoch : 0;
 }
 
 /** Returns a function that puts back the mark of an earlier interruption, or removes the mark. */

@@ -131,6 +131,15 @@ test('a cluster stays superseded after a restart and a rollback of the store', a
   await until(() => existsSync(recordFile('production')), 'the successor is recorded');
   await first.stop();
   rollBack();
+  // A new epoch would issue the successor's keys again.
+  for (const options of [[], ['--force']]) {
+    const args = ['--backup', backup.url, ...options, '--yes', nodes.data('production')];
+    const refused = await runOfflineCommand('new-epoch', ...args);
+    expect([refused.status, refused.errors]).toEqual([
+      2,
+      expect.stringContaining("lacks the successor's epoch 2"),
+    ]);
+  }
   const { address } = await nodes.start('production', { backup, minVoters: 1 });
   const response = await fetch(`http://${address}/v1/keys/short?form=short`, { method: 'POST' });
   expect((await response.json()).code).toBe('ERR_SUPERSEDED');
