@@ -54,6 +54,7 @@ export {
   unstatedPurpose,
   type WriteSource,
 } from './changes/purpose.ts';
+export { listAttempts, TransactionSplitter } from './changes/transaction-batches.ts';
 export { formatDuration, parseDuration, parseLongDuration, timerMsMax } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {
@@ -173,7 +174,6 @@ export {
   truncateForMessage,
 } from './text.ts';
 export { decodeTextFile } from './text-file.ts';
-export { listAttempts, TransactionSplitter } from './transaction-batches.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
 export { formatWallTime } from './wall-time.ts';

@@ -17,7 +17,7 @@ it.runIf(hasPrograms('bash', 'ps', 'awk'))(
       new RegExp(shownPorts.join('|'), 'g'),
       (port) => String(ports[shownPorts.indexOf(port)]),
     );
-    // The sixth step would kill the nodes of other tests too. The shell ends its own instead.
+    // The shell ends its own jobs, as the sixth step does.
     const [start, [watch], stop, replace, resume] = page
       .split(/^\d\. /m)
       .slice(1)

@@ -31,6 +31,7 @@ const offlineCalls = [
     'Admin.getChangeId',
     'Admin.recordsPurposes',
     'Lease.leftMs',
+    'Shard.progress',
   ],
 ];
 

@@ -29,9 +29,9 @@ export {
 export { Copier } from './copier.ts';
 export { restoreClusterWhenStored } from './deferred-revisions.ts';
 export { encryptObject, unencryptedObjects } from './encrypt.ts';
-export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 export { addNote, claimEpoch, describeSuccessor, readClaims, restoreCommand } from './epochs.ts';
 export { type StoredFile, walkRestoredFiles } from './files.ts';
+export { type EpochEnds, readEpochEnds } from './history/epoch-ends.ts';
 export { type KnownEpochs, type OwnLog, readKnownEpochs } from './history/known-epochs.ts';
 export { findOpenNote, noteMeanings, toNote } from './history/notes.ts';
 export { type BackupKey, parseBackupKey, parseBackupSecret } from './key.ts';

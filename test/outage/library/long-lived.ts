@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { waitForAbort } from '../../../src/io/async/index.ts';
 import { checkEffect, checkNotQuiet, checkRead, describeOutcome } from '../rules.ts';
-import { type LibraryRow, settle, stored, type Tools, toldBy } from './tools.ts';
+import { hasFiles, type LibraryRow, settle, stored, type Tools, toldBy, writing } from './tools.ts';
 
 type Steps = {
   /** Runs until it sees the change. */
@@ -178,6 +178,17 @@ export const longLivedRows: Record<string, LibraryRow> = {
     const isOwner = guard !== null && (await observer.transact({ compares: [guard] })).succeeded;
     checkNotQuiet(isOwner ? 'resumed' : 'quiet');
   },
+  'Shard.save': writing((_client, _path, shard) => shard.save('saved'), {
+    prepare: (client, path) =>
+      new Promise((resolve, reject) => {
+        const task = (shard) => {
+          resolve(shard);
+          return waitForAbort(shard.signal);
+        };
+        client.share(path, 1, task, { onError: () => {} }).catch(reject);
+      }),
+    hasHappened: (observer, path) => hasFiles(observer, `${path}/checkpoints/0`),
+  }),
   'Client.on Client.off': async ({ client, sleep }, outage) => {
     let last = 'connected';
     for (const name of ['connected', 'disconnected']) client.on(name, () => (last = name));

@@ -5,7 +5,6 @@ import { type EpochClaim, encodeEntry } from '../../../protocol/index.ts';
 import type { StoredEpoch } from '../catalogue.ts';
 import { listClusters, readTail, type StoredCluster } from '../clusters.ts';
 import { identifyEntry, isSameEntry } from '../entries.ts';
-import { type EpochEnds, readEpochEnds } from '../epoch-ends.ts';
 import {
   forceEpochCommand,
   lostSuccessorRemedy,
@@ -16,6 +15,7 @@ import { checkStore } from '../marker.ts';
 import { type RestoreDeps, restore } from '../restore.ts';
 import { readStoredEnd } from '../stored-end.ts';
 import { readHighWaterMark } from '../successor.ts';
+import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 import { claimAfter, describeMissedEpoch, isBegun, waitForMembers } from './grants.ts';
 import { findOpenNote, noteMeanings } from './notes.ts';
 

@@ -1,19 +1,19 @@
 // Reads from a backup store which unique keys and etcd revisions a cluster has issued.
-import { type Lineage, sameLineage } from '../../base/index.ts';
+import { type Lineage, sameLineage } from '../../../base/index.ts';
 import {
   extractKeySpaces,
   type KeySpaceState,
   LaterReleaseError,
   type TreeState,
-} from '../../core/tree/index.ts';
-import { unlessArchived } from './archived.ts';
-import { type BackupStore, listFullCopies, type StoredEpoch } from './catalogue.ts';
-import { readTail } from './clusters.ts';
-import { findOpenNote } from './history/notes.ts';
-import { checkStore } from './marker.ts';
-import { type RestoreDeps, restore } from './restore.ts';
-import { isCorrupt } from './seal.ts';
-import { isStoredEnd } from './stored-end.ts';
+} from '../../../core/tree/index.ts';
+import { unlessArchived } from '../archived.ts';
+import { type BackupStore, listFullCopies, type StoredEpoch } from '../catalogue.ts';
+import { readTail } from '../clusters.ts';
+import { checkStore } from '../marker.ts';
+import { type RestoreDeps, restore } from '../restore.ts';
+import { isCorrupt } from '../seal.ts';
+import { isStoredEnd } from '../stored-end.ts';
+import { findOpenNote } from './notes.ts';
 
 /** What a cluster's epochs had issued by their ends, and the next epoch must not issue again. */
 export type EpochEnds = {

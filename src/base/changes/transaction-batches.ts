@@ -1,5 +1,5 @@
 // How the command line and the web view write more files than one transaction holds.
-import { limits } from './limits.ts';
+import { limits } from '../limits.ts';
 
 /** What an item adds to a transaction: compares and operations, and the bytes of paths and values. */
 export type TransactionShare = { readonly operationCount: number; readonly bytes: number };
