@@ -295,14 +295,18 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await submitPath('/old/inner', 'Choose a name outside');
     await submitPath('/new/', 'already exists');
     await page.check('[name=merge]');
+    await submitPath('/new/', 'The target already has /new/9');
+    await site.client.delete('/new/9', -1);
+    const intrude = (route) => set('/new/9', 'in the way').then(() => route.continue());
+    await page.route(/\$api/, intrude, { times: 1 });
     await submitPath('/new/', 'Moved 42 of 50 files, and then stopped');
     await site.client.delete('/new/9', -1);
     await submitPath('/new/');
     expect([await readAll('/old'), await readAll('/new')]).toEqual([{}, before]);
     await pressAt('/new', 'Undo change');
-    await page.click('dialog:has-text("This deletes 8 files") .confirm');
-    await waitForNotice('Undid the change to 16 files.');
-    expect(Object.keys(await readAll('/old'))).toHaveLength(8);
+    await page.click('dialog:has-text("This deletes 50 files") .confirm');
+    await waitForNotice('Undid the change to 100 files.');
+    expect([await readAll('/old'), await readAll('/new')]).toEqual([before, {}]);
   });
 
   test('exports a directory without its leased files', async () => {

@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { FetchHttpHandler } from '@smithy/fetch-http-handler';
 import { ClusterError, limits, showFileName, trimBlanks } from '../../base/index.ts';
+import { readProfile } from './profile.ts';
 import { classifyNetworkError } from './s3-failure.ts';
 import { storeRefusedError, storeUnreachableError } from './store-errors.ts';
 import type { Fetch } from './web.ts';
@@ -47,11 +48,13 @@ export class CredentialSource {
       pause(limits.storeCredentialsMs, null, timer),
     ]).finally(() => timer.abort());
     if (found === null) throw storeUnreachableError(`${failed}: the provider does not respond`);
+    const source = Object.keys(Reflect.get(found, '$source') ?? {}).join(', ');
+    if (!/CREDENTIALS_(PROFILE|PROCESS|ENV_VARS\b)/.test(source)) await checkNoProfileWasSkipped();
     return {
       accessKeyId: trimBlanks(found.accessKeyId),
       secretAccessKey: trimBlanks(found.secretAccessKey),
       sessionToken: trimBlanks(found.sessionToken ?? ''),
-      source: Object.keys(Reflect.get(found, '$source') ?? {}).join(', '),
+      source,
       provider,
     };
   }
@@ -65,6 +68,20 @@ export class CredentialSource {
 }
 
 const failed = 'cannot fetch S3 credentials';
+
+/** The library goes on to the machine's role if a profile fails, and that is another identity. */
+async function checkNoProfileWasSkipped(): Promise<void> {
+  const [name, settings] = [process.env['AWS_PROFILE'], Object.keys(await readProfile())];
+  if (name && settings.length === 0)
+    throw storeRefusedError(
+      `${failed}: the profile "${name}" in AWS_PROFILE is not in ~/.aws/config; correct or unset it`,
+    );
+  const source = settings.find((key) => /^(credential_process|role_arn|sso_account_id)$/.test(key));
+  if (source !== undefined)
+    throw storeRefusedError(
+      `${failed}: the ${source} of the profile "${name || 'default'}" gave none; correct or remove it`,
+    );
+}
 
 const toCustomFetch =
   (send: Fetch): typeof fetch =>

@@ -182,7 +182,7 @@ export async function renameDirectory(path: string, go: (path: string) => void):
     action: 'Rename',
     run: async (form, showProgress) => {
       const typed = String(form.get('path')).trim();
-      if (typed === '') throw reject('Enter a name');
+      if (typed === '' || typed === '/') throw reject('Enter a name');
       const target =
         parentPath(parseTypedPath(`${typed.replace(/\/$/, '')}/file`, isPrefix)) ?? '/';
       if (`${target}/`.startsWith(`${path}/`))

@@ -105,6 +105,16 @@ describe('credentials', () => {
     expect(await find(given)).toMatchObject({ accessKeyId: 'AK', sessionToken: 'TO' });
   });
 
+  test("never come from the machine's role in place of a missing or failing profile", async () => {
+    server.answers.set('GET /role', { body: credentialsJson() });
+    write('config', '[profile broken]\ncredential_process = false\n[profile plain]\nregion = x\n');
+    const as = (name: string) =>
+      find({ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${server.endpoint}/role`, AWS_PROFILE: name });
+    await expect(as('typo')).rejects.toThrow('"typo" in AWS_PROFILE is not in');
+    await expect(as('broken')).rejects.toThrow('the credential_process of the profile "broken"');
+    expect(await as('plain')).toMatchObject({ accessKeyId: 'AK' });
+  });
+
   test('come from instance metadata once it responds, unless it is disabled', async () => {
     await expect(find()).rejects.toThrow('set AWS_ACCESS_KEY_ID');
     expect(server.asked).toEqual([]);

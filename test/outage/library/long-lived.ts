@@ -185,7 +185,7 @@ export const longLivedRows: Record<string, LibraryRow> = {
           resolve(shard);
           return waitForAbort(shard.signal);
         };
-        client.share(path, 1, task, { onError: () => {} }).catch(reject);
+        client.share(path, 1, task, { onRetry: () => {} }).catch(reject);
       }),
     hasHappened: (observer, path) => hasFiles(observer, `${path}/checkpoints/0`),
   }),
