@@ -20,6 +20,7 @@ type BusyVersionsDeps = {
   readonly bytesMax: number;
   /** Returns the size of the retained events that are neither routine nor droppable. */
   readonly getNotableBytes: () => number;
+  readonly getEventBytes: (revision: number) => number;
   readonly onDroppable: (revision: number) => void;
 };
 
@@ -27,12 +28,20 @@ type BusyVersionsDeps = {
 const crowdedShare = 1 / 4;
 /** Above this share, a busy file also gives up the first event of its series. */
 const overcrowdedShare = 3 / 8;
+/** Above this share, a series of any length gives up all its versions, unless it is among the lightest. */
+const fullShare = 13 / 32;
+/** The space for the rewrites of those lightest series. */
+const lightShare = 1 / 32;
+
+/** The weights in a class differ by less than a factor of two. */
+const toWeightClass = (weight: number): number => 32 - Math.clz32(weight);
 
 /**
  * Links the events of each file into series, which end when the file rests for `historyBusySeconds`. Each
  * event has a weight: its size, plus the weight of the previous one, which fades with time. That needs no
  * table of paths. A file is busy for the rest of a series that becomes heavy, or long while space is short.
- * Its events are then surplus once they are replaced, except for the first few.
+ * Its events are then surplus once they are replaced, except for the first few. When space runs out, all
+ * but the lightest series are surplus as a whole.
  */
 export class BusyVersions {
   readonly #events: PastEvents;
@@ -44,6 +53,8 @@ export class BusyVersions {
   readonly #links: Ring<number>;
   /** The entries with both surplus and needed events, by their last revision. */
   readonly #openEntries = new Map<number, OpenEntry>();
+  /** The size of the events in the state `later`, by weight class. */
+  readonly #laterBytes = new Float64Array(toWeightClass(weightMax) + 1);
 
   /** `events` must be empty. */
   constructor(events: PastEvents, deps: BusyVersionsDeps) {
@@ -66,12 +77,25 @@ export class BusyVersions {
   push(event: Event | null, bytes: number, previous: number): void {
     const revision = this.#marks.endIndex;
     this.#links.push(previous);
-    if (!(event instanceof StoredEvent) || this.#events.isRoutineAt(revision))
-      return this.#marks.push(0);
+    if (!(event instanceof StoredEvent) || this.#events.isRoutineAt(revision)) {
+      this.#marks.push(0);
+      // An entry that is already open has counted this event as needed.
+      const end = this.#events.entryEndAt(revision);
+      if (this.#openEntries.has(end)) this.#releaseOneEvent(end);
+      return;
+    }
     const earlier = this.#weightAt(previous);
     const weight = Math.min(weightMax, bytes + Math.floor(earlier * getRemainingShare(event)));
     this.#marks.push(weight * stateCount + (weight > bytes ? states.later : states.first));
-    if (weight > bytes) this.#markReplaced(previous);
+    if (weight > bytes) {
+      this.#countLater(revision, 1);
+      this.#markReplaced(previous);
+      if (this.#mustMakeRoom(previous, weight, bytes)) {
+        this.#markSeries(previous);
+        // A deletion has the only copy of the value.
+        if (event.kind === 'set') this.#markSurplus(revision);
+      }
+    }
     // The latest versions of a few dozen such files would fill the history.
     const isLarge = bytes >= this.#busyBytesMin && event.kind === 'set';
     if (isLarge && weight >= limits.historyBusyVersionsMin * bytes) this.#markSurplus(revision);
@@ -83,8 +107,26 @@ export class BusyVersions {
 
   shift(): void {
     if (this.#openEntries.size > 0) this.#openEntries.delete(this.#marks.firstIndex);
+    this.#countLater(this.#marks.firstIndex, -1);
     this.#marks.shift();
     this.#links.shift();
+  }
+
+  /** Returns true if the series that has reached `weight` after the event at `previous` must give up everything. */
+  #mustMakeRoom(previous: number, weight: number, bytes: number): boolean {
+    const { bytesMax, getNotableBytes } = this.#deps;
+    if (getNotableBytes() <= bytesMax * fullShare) return false;
+    // The weight also shows a long series whose start is no longer retained.
+    if (this.#isSurplusAt(previous) || weight >= limits.historyBusyVersionsMin * bytes) return true;
+    let lighterBytes = 0;
+    for (let at = toWeightClass(weight); at >= 0; at--) lighterBytes += this.#laterBytes[at] ?? 0;
+    return lighterBytes > bytesMax * lightShare;
+  }
+
+  #countLater(revision: number, sign: 1 | -1): void {
+    if (this.#stateAt(revision) !== states.later) return;
+    const at = toWeightClass(this.#weightAt(revision));
+    this.#laterBytes[at] = (this.#laterBytes[at] ?? 0) + sign * this.#deps.getEventBytes(revision);
   }
 
   /** Returns the revision before `revision` in its series, or 0 if that is not retained. */
@@ -103,8 +145,7 @@ export class BusyVersions {
   /** Marks the replaced event at `revision` if its file is busy. A file that becomes busy gives up earlier ones too. */
   #markReplaced(revision: number): void {
     if (this.#stateAt(revision) !== states.later) return;
-    if (this.#stateAt(this.#findEarlier(revision)) >= states.surplus)
-      return this.#markSurplus(revision);
+    if (this.#isSurplusAt(this.#findEarlier(revision))) return this.#markSurplus(revision);
     const share = this.#deps.getNotableBytes() / this.#deps.bytesMax;
     const isHeavy = this.#weightAt(revision) >= this.#busyBytesMin;
     if (!isHeavy && !(share > crowdedShare && this.#endsLongSeries(revision))) return;
@@ -116,20 +157,35 @@ export class BusyVersions {
       if (index >= sparedCount || this.#weightAt(at) >= this.#busyBytesMin) this.#markSurplus(at);
   }
 
+  /** Marks the event at `revision` and the earlier ones of its series, back to one that is surplus already. */
+  #markSeries(revision: number): void {
+    for (let at = revision; at > 0 && !this.#isSurplusAt(at); ) {
+      // Marking overwrites the state that tells where the series starts.
+      const earlier = this.#findEarlier(at);
+      this.#markSurplus(at);
+      at = earlier;
+    }
+  }
+
   /** Returns how many of the first events of a series stay. The very first has the value that an undo restores. */
   #countSpared(share: number, seriesLength: number): number {
     const { historyBusyVersionsMin } = limits;
+    if (share > fullShare) return 0;
     if (share <= crowdedShare || seriesLength < historyBusyVersionsMin)
       return historyBusyVersionsMin;
     return share <= overcrowdedShare ? 1 : 0;
   }
 
-  /** An entry is dropped as a whole or not at all, because an undo must not revert half a transaction. */
   #markSurplus(revision: number): void {
-    if (this.#stateAt(revision) >= states.surplus) return;
+    if (this.#isSurplusAt(revision)) return;
+    this.#countLater(revision, -1);
     this.#setState(revision, states.surplus);
+    this.#releaseOneEvent(this.#events.entryEndAt(revision));
+  }
+
+  /** An entry is dropped as a whole or not at all, because an undo must not revert half a transaction. */
+  #releaseOneEvent(end: number): void {
     const events = this.#events;
-    const end = events.entryEndAt(revision);
     const entry = this.#openEntries.get(end) ?? this.#readEntry(end);
     if (--entry.neededCount > 0) return void this.#openEntries.set(end, entry);
     this.#openEntries.delete(end);
@@ -149,6 +205,10 @@ export class BusyVersions {
     for (; at >= this.#marks.endIndex || events.entryEndAt(at) === end; at--)
       if (!events.isRoutineAt(at)) neededCount++;
     return { firstRevision: at + 1, neededCount };
+  }
+
+  #isSurplusAt(revision: number): boolean {
+    return this.#stateAt(revision) >= states.surplus;
   }
 
   #stateAt(revision: number): number {

@@ -155,6 +155,7 @@ export class History {
       ? new BusyVersions(this.#events, {
           bytesMax: eventBytesMax,
           getNotableBytes: () => this.notableBytes,
+          getEventBytes: (at) => eventBytes + this.#events.sizeAt(at),
           onDroppable: this.#onDroppable,
         })
       : null;

@@ -148,6 +148,49 @@ test.each([
   expect(site.read({ unit: 'oldest', glob: new Glob('/config') }).events).toHaveLength(rare.length);
 });
 
+describe.each(['in turn', 'one after another'])('files that are rewritten %s', (order) => {
+  const bytesMax = 2 ** 21;
+  const loads = {
+    alone: (path, size) => set(path, size),
+    'with a refused write': (path, size) => together(set(path, size), del('/absent')),
+  };
+
+  test.each([
+    { files: 32, size: 8000, rounds: 14, load: 'alone' },
+    { files: 80, size: 2000, rounds: 14, load: 'alone' },
+    { files: 80, size: 2000, rounds: 14, load: 'with a refused write' },
+    { files: 200, size: 2000, rounds: 40, load: 'alone' },
+    { files: 300, size: 2000, rounds: 4, load: 'alone' },
+  ])('spare quiet ones: $files of $size bytes, $rounds times $load', (fleet) => {
+    const { files, load, rounds, size } = fleet;
+    const site = new Site(newestVersion, { eventBytesMax: bytesMax });
+    const quiet = [];
+    const writeCount = files * rounds;
+    for (let i = 0; i < writeCount; i++) {
+      site.seconds = 100 + Math.floor(i / 100);
+      if (i % (writeCount / 4) === 0)
+        for (let n = 0; n < 3; n++) quiet.push(site.apply(set(`/quiet/${i}`, 20)));
+      const file = order === 'in turn' ? i % files : Math.floor(i / rounds);
+      site.apply(loads[load](`/busy/${file}`, size));
+    }
+    const readQuiet = () =>
+      site.read({ unit: 'oldest', glob: new Glob('/quiet/*') }).events.map((it) => it.revision);
+    expect(readQuiet()).toEqual(quiet);
+    expect(verifyGaps(site, site.read(oldest))).toBeGreaterThan(0);
+    expect(site.history.bytes).toBeLessThan(bytesMax + 20_000);
+    site.restart();
+    expect(readQuiet()).toEqual(quiet);
+    verifyGaps(site, site.read(oldest));
+  });
+});
+
+test('a few rewrites do not make a file busy when new files fill the history', () => {
+  const site = new Site(newestVersion, { eventBytesMax: 256_000 });
+  for (let i = 0; i < 200; i++) site.apply(set(`/new/${i}`, 2000));
+  const revisions = [1, 2, 3].map(() => site.apply(set('/quiet', 100)));
+  expect(revisions.filter((revision) => site.history.isBusyAt(revision))).toEqual([]);
+});
+
 test('a file that is rewritten slowly never becomes busy', () => {
   const site = new Site(newestVersion, { eventBytesMax: 256_000 });
   const countBusy = (path, pauseSeconds) => {

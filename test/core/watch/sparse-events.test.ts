@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
+import { BusyVersions } from '../../../src/core/watch/busy-versions.ts';
 import { History } from '../../../src/core/watch/index.ts';
 import { SparseEvents } from '../../../src/core/watch/sparse-events.ts';
 import { scale } from '../../support/scale.ts';
@@ -12,7 +13,7 @@ import { count, del, eventBytesMax, options, Site, set, sumSizes, together } fro
 // In a history this small, every file would be busy.
 beforeEach(() => {
   vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(0);
-  vi.spyOn(limits, 'historyBusyVersionsMin', 'get').mockReturnValue(Number.POSITIVE_INFINITY);
+  vi.spyOn(BusyVersions.prototype, 'findPrevious').mockReturnValue(0);
   return () => vi.restoreAllMocks();
 });
 
