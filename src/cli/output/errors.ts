@@ -187,14 +187,15 @@ export function errorJson(error: unknown): Json {
 const optional = (name: string, value: string | number | null): { readonly [key: string]: Json } =>
   value === null ? {} : { [name]: value };
 
-/** Formats any thrown value as one line, without a stack trace. */
+/** Formats any thrown value as one line, without a stack trace. The candidates of an ambiguous time follow it. */
 export function formatErrorLine(error: unknown, isTerminal: boolean): string {
   if (error instanceof CliError) return error.message;
-  const text =
-    error instanceof ClusterError
-      ? errorText(error, isTerminal)
-      : String((error as Error)?.message);
-  return `Error: ${oneLine(text)}`;
+  if (!(error instanceof ClusterError))
+    return `Error: ${oneLine(String((error as Error)?.message))}`;
+  const [summary = '', ...candidates] = error.message.split(/\n(?= {2}doozer:\d+ )/);
+  const shortened = candidates.length > 0 ? new ClusterError(error.code, summary) : error;
+  const line = oneLine(errorText(shortened, isTerminal));
+  return [`Error: ${line}`, ...candidates].join('\n');
 }
 
 export const oneLine = (text: string): string => text.replaceAll(/\s*\n\s*/g, ' ');
