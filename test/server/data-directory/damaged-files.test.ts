@@ -3,6 +3,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
+import { encodeConflict } from '../../../src/server/wal/conflict.ts';
 import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { IntentFile } from '../../../src/server/wal/intent.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
@@ -61,6 +62,21 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
     for (const other of others) other.pause(true);
     await site.until(() => victim.node !== null);
     return { victim, resume: () => others.map((other) => other.resume()) };
+  },
+  async conflict(site, size) {
+    const { victim } = await scenes.member(site, size);
+    const { clusterName, lineage } = victim.node.status();
+    await site.stop(victim);
+    const record = {
+      clusterName,
+      lineage,
+      fork: 'a copy has written to the store',
+      successor: null,
+    };
+    site.putFile(victim, 'conflict', encodeConflict(record));
+    await site.start(victim);
+    await site.untilHealthy();
+    return { victim };
   },
   async seed(site, size) {
     const seeds = Array.from({ length: size }, (_, i) => addressAt(i));
@@ -158,6 +174,7 @@ const clusterSizes = {
   replica: [1],
   rejoining: [3],
   seed: [3],
+  conflict: [1],
   interrupted: [],
   daemon: [],
 };

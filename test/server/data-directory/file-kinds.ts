@@ -7,6 +7,7 @@ export type Scene =
   | 'replica'
   | 'rejoining'
   | 'seed'
+  | 'conflict'
   | 'interrupted'
   | 'daemon';
 
@@ -113,6 +114,7 @@ export const fileKinds: readonly FileKind[] = [
     scene: 'rejoining',
   },
   { name: 'seed-vote', pattern: /^seed-vote$/, scene: 'seed' },
+  { name: 'conflict', pattern: /^conflict$/, scene: 'conflict' },
   { name: 'unfinished', pattern: /^unfinished$/, scene: 'interrupted' },
   { name: 'lock', pattern: /^lock$/, scene: 'daemon' },
   { name: 'peers', pattern: /^peers$/, scene: 'daemon' },
