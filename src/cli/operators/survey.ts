@@ -235,10 +235,11 @@ const getLastIndex = ({ commitIndex, members, nodeId }: Health): number =>
 
 function mostUpToDate(healths: readonly Health[], first: Health): Health {
   const better = (a: Health, b: Health): Health => {
+    // A node that was removed while it was down still lists itself, and may have the highest term. So
+    // without a leader, the longer log has the newer members.
+    if (a.role !== 'leader' && getLastIndex(a) !== getLastIndex(b))
+      return getLastIndex(a) > getLastIndex(b) ? a : b;
     if (a.term !== b.term) return a.term > b.term ? a : b;
-    if ((a.role === 'leader') !== (b.role === 'leader')) return a.role === 'leader' ? a : b;
-    // A node that was removed while it was down still lists itself. A longer log has the newer members.
-    if (getLastIndex(a) !== getLastIndex(b)) return getLastIndex(a) > getLastIndex(b) ? a : b;
     return a.commitIndex >= b.commitIndex ? a : b;
   };
   const leading = healths.filter(({ role }) => role === 'leader');

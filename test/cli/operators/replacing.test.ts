@@ -53,7 +53,15 @@ test('status names the missing voter if another was removed while it was down', 
   const [a, b, c] = await nodes.voters(3);
   const uri = toUri(c.address, b.address, a.address);
   await c.stop();
-  await expect.poll(async () => (await run(uri, 'kick', '--force', c.address)).status).not.toBe(2);
+  const { admin } = await nodes.clientWith({ addresses: [b.address], onlyThese: true });
+  // A node that stops in the middle of the change still counts the removed voter.
+  await expect
+    .poll(async () => {
+      await run(uri, 'kick', '--force', c.address);
+      const { members, changePending } = await admin.health();
+      return [members.length, changePending];
+    })
+    .toEqual([2, false]);
   await Promise.all([a.stop(), b.stop()]);
   for (const [name, { address }] of [
     ['2', c],
