@@ -15,7 +15,7 @@ export type Shard = Pick<Lock, 'guard' | 'token'> & {
   readonly id: number;
   /** Aborted when the task must return. */
   readonly signal: AbortSignal;
-  /** What was last saved before this run, or `null` if nothing was. */
+  /** The latest checkpoint at the start of this run, or `null` if there is none. */
   readonly checkpoint: FileContent | null;
   /**
    * Stores the checkpoint, and returns its revision. It also works while the task stops.
