@@ -156,7 +156,9 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     members: freshestHealth.members.map((member) => {
       const answer = getMemberResponse(responsesByAddress, member);
       const problem = answer.kind === 'none' ? answer.reason : null;
-      if (hasLeader) return { ...member, trouble: problem };
+      // A node that rejects this command runs, so the leader's report on it stands.
+      const hasMissedQuery = problem !== null && !isRejection(problem);
+      if (hasLeader) return { ...member, trouble: problem, hasMissedQuery };
       return { ...member, trouble: problem, silentMs: problem === null ? 0 : null, behindMs: null };
     }),
   };

@@ -125,7 +125,8 @@ that both writes and deletes is preceded by a line, with "part": true, for its d
     .command('status')
     .summary('print the health of the cluster')
     .description(`Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
-committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
+committed, how many more voters can fail, and what to do next. A voter that does not respond counts as failed.
+Tables of the members and their machines follow.
 The last lines show how much of each quota the data uses. During a secret rotation, the summary also lists the
 clients that still use the old secret. It also counts the programs that reject their stored configuration, says what
 clients without a secret may do, and names replicas that have disappeared without a clean stop. These do not affect the

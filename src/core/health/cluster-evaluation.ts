@@ -40,6 +40,8 @@ export type MemberHealth = {
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
   /** Why the member is unreachable, if known. */
   readonly trouble?: string | null;
+  /** True if the member has just failed to answer a client, which the leader may not have noticed yet. */
+  readonly hasMissedQuery?: boolean;
   /** True if the member has recently announced a clean stop. */
   readonly isRestarting?: boolean;
   /** The voters to which the member has no link. */
@@ -120,12 +122,15 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
   const isServing = firstObstacle(obstacles, 'requests') === null;
   const isDiskFull = obstacles.some(({ name }) => name === 'disk-full');
   const pairs = listUnlinkedPairs(healthy);
+  const dependable = healthy.filter(({ hasMissedQuery }) => hasMissedQuery !== true);
   return {
     writes: isServing && firstObstacle(obstacles, 'space') === null,
     // A cluster that has reached its memory quota can still commit, so its failure tolerance is
     // unchanged.
     failureTolerance:
-      isServing && !isDiskFull ? computeFailureTolerance(healthy.length, needed, pairs) : 0,
+      isServing && !isDiskFull
+        ? computeFailureTolerance(dependable.length, needed, listUnlinkedPairs(dependable))
+        : 0,
     alarms: [
       ...checkUnresponsiveVoters(view, voters),
       ...checkLaggingVoters(view, voters),

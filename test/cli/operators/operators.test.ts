@@ -26,6 +26,18 @@ describe('cluster status', () => {
     expect(found.members.map(({ part }) => part)).toEqual(['leader', 'voter', 'voter']);
   });
 
+  test('does not count on a voter that has not answered, although the leader still does', () => {
+    const getTolerance = (third: Health | string, members = three) =>
+      summariseCluster(createSurvey(health(0, { members }), health(1), third, 'ECONNREFUSED'))
+        .failureTolerance;
+    expect(getTolerance(health(2))).toBe(1);
+    expect(getTolerance('ECONNREFUSED')).toBe(0);
+    // A spare has no vote, and a node that rejects the command runs.
+    const withSpare = [...three, member(idD, 3, { part: 'spare', slot: null })];
+    expect(getTolerance(health(2), withSpare)).toBe(1);
+    expect(getTolerance('it accepts only TLS')).toBe(1);
+  });
+
   test('is healthy while an upgrade is waiting to be finished', () => {
     const found = summariseCluster(
       createSurvey(health(0, { upgradeWaits: true }), health(1), health(2)),
