@@ -194,7 +194,7 @@ const nodeMessages = {
   unlinked: kind(14, { term, voters: list(nodeId, limits.membersMax) }),
   /** The sender's copier has found that the store lacks this cluster's history. */
   backupConflict: kind(15, { term }),
-  /** The sender has recorded a fork, which is a conflict too. From version 11. */
+  /** The sender has recorded a fork, which is a conflict too. */
   backupFork: kind(16, { term, fork: peerFork }),
 };
 

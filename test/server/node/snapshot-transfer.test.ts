@@ -50,7 +50,7 @@ class TransferHarness {
       clock: this.clock,
       links: {
         send: (to, frame) => this.carry(letterOf(to), frame),
-        getProtocolVersion: () => 10,
+        getProtocolVersion: () => 11,
         unsentBytes: () => (this.#freeAtMs > this.clock.now() ? 1 : 0),
       },
       applier: { isFrozen: false },

@@ -16,28 +16,28 @@ const peer: PeerHello = { ...helloAt(newestVersion), nodeId: idOf('B'), address:
 
 test('accepts the previous release at every behaviour version', () => {
   for (let version = 0; version <= newestVersion; version++)
-    expect(checkHellos(helloAt(version), { ...peer, version: 10, oldestVersion: 2 })).toBeNull();
+    expect(checkHellos(helloAt(version), { ...peer, version: 11, oldestVersion: 10 })).toBeNull();
 });
 
 test('tells the operator of an older peer what to do, within the size of a close reason', () => {
-  const reason = checkHellos(helloAt(2), { ...peer, version: 9, oldestVersion: 2 });
+  const reason = checkHellos(helloAt(2), { ...peer, version: 10, oldestVersion: 10 });
   expect(reason).toBe(
-    `version: node ${peer.nodeId} is too old; upgrade it to 0.9.0 first, or stop all nodes and upgrade them together`,
+    `version: node ${peer.nodeId} is too old; upgrade it to 0.10.0 first, or stop all nodes and upgrade them together`,
   );
   expect(reason.length).toBeLessThanOrEqual(123);
 });
 
 test('rejects a later peer that needs a later version, and names both ranges', () => {
   const later = { ...peer, version: 13, oldestVersion: 12 };
-  expect(checkHellos(helloAt(8), later)).toContain('peer speaks 12 to 13, this node 10 to 11');
+  expect(checkHellos(helloAt(8), later)).toContain('peer speaks 12 to 13, this node 11 to 11');
 });
 
 test('closes an existing link to an older release when the behaviour version is raised', () => {
   const closed: string[] = [];
-  let oldestVersion = 10;
+  let oldestVersion = 11;
   const link = new PeerLink({
     clock: new FakeClock(),
-    createHello: () => ({ ...helloAt(newestVersion), version: 11, oldestVersion }),
+    createHello: () => ({ ...helloAt(newestVersion), version: 12, oldestVersion }),
     provers: [],
     onWrongProof: () => 0,
     isOutbound: false,
@@ -58,12 +58,12 @@ test('closes an existing link to an older release when the behaviour version is 
       onDown: () => {},
     },
   });
-  link.onMessage(encodePeerHello({ ...peer, version: 10 }));
+  link.onMessage(encodePeerHello({ ...peer, version: 11 }));
   link.onMessage(noBytes);
   expect(link.isUp).toBe(true);
   link.checkLiveness();
   expect(closed).toEqual([]);
-  oldestVersion = 11;
+  oldestVersion = 12;
   link.checkLiveness();
   expect(closed).toEqual([expect.stringContaining('upgrade the older node')]);
 });

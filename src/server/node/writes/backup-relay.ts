@@ -18,8 +18,6 @@ export type BackupRelayDeps = CommonDeps & {
   readonly backupCopier: LocalCopier | null;
 };
 
-const backupForkVersion = 11;
-
 type BackupMessage = Extract<NodeMessage, { readonly kind: 'backup' }>;
 
 /**
@@ -66,8 +64,7 @@ export class BackupRelay {
   /** Every member must record a fork, so that it outlives those that have found it. */
   shareFork(fork: PeerFork | null): void {
     this.#fork = fork;
-    if (fork !== null)
-      this.#send({ kind: 'backupFork', term: this.#deps.raft.term, fork }, backupForkVersion);
+    if (fork !== null) this.#send({ kind: 'backupFork', term: this.#deps.raft.term, fork });
   }
 
   onPeerFork(fork: PeerFork): void {
@@ -92,9 +89,9 @@ export class BackupRelay {
   takeMessageFor(peer: NodeId): NodeMessage | null {
     const { keyGuard, raft } = this.#deps;
     if (raft.role !== 'leader' || !keyGuard.hasConflict) return null;
-    if (this.#warnedPeers.has(peer) || !this.#canReceive(peer)) return null;
+    if (this.#warnedPeers.has(peer) || !this.#isLinked(peer)) return null;
     this.#warnedPeers.add(peer);
-    return this.#fork !== null && this.#canReceive(peer, backupForkVersion)
+    return this.#fork !== null
       ? { kind: 'backupFork', term: raft.term, fork: this.#fork }
       : { kind: 'backupConflict', term: raft.term };
   }
@@ -121,16 +118,14 @@ export class BackupRelay {
     this.#send({ kind: 'backup', term: raft.term, hasCopier, isUrgent, progress });
   }
 
-  #send(message: NodeMessage, versionMin = 0): void {
+  #send(message: NodeMessage): void {
     const { outbox, owner, peers, rollbackDetector } = this.#deps;
     if (!rollbackDetector.mayParticipate) return;
-    for (const peer of peers.ids())
-      if (this.#canReceive(peer, versionMin)) outbox.add(peer, message);
+    for (const peer of peers.ids()) if (this.#isLinked(peer)) outbox.add(peer, message);
     owner.wakeLoop();
   }
 
-  #canReceive(peer: NodeId, versionMin = 0): boolean {
-    const version = this.#deps.links.getProtocolVersion(peer);
-    return version !== null && version >= versionMin;
+  #isLinked(peer: NodeId): boolean {
+    return this.#deps.links.getProtocolVersion(peer) !== null;
   }
 }

@@ -314,8 +314,8 @@ function greetAsC(socket: WebSocket): void {
 }
 
 const helloOfC = {
-  version: 10,
-  oldestVersion: 10,
+  version: 11,
+  oldestVersion: 11,
   lineage: null,
   clusterName: 'test',
   nodeId: nodeC,
