@@ -62,14 +62,20 @@ export async function writeData(client: Client, ports: Ports): Promise<DataIds> 
     await client.set(`/large/${i}`, largeValue, patient);
     await callEtcd(ports, methods.put, { key: `large/${i}`, value: largeValue });
   }
-  const catalog = await fetch(`http://${host}:${ports.main}/v1/health/service/web`, {
-    method: 'HEAD',
-  });
+  const catalogIndex = await queryCatalog(ports);
   return {
     lease: lease.id,
     largeRevision: await client.set('/large/0', largeValue),
-    catalogIndex: catalog.headers.get('x-consul-index') ?? '',
+    catalogIndex,
   };
+}
+
+/** Returns the catalog's index. The node then keeps its copy of /service for a while. */
+export async function queryCatalog(ports: Ports): Promise<string> {
+  const url = `http://${host}:${ports.main}/v1/health/service/web`;
+  const response = await fetch(url, { method: 'HEAD' });
+  expect(response.ok, `the catalog responds, but its status is ${response.status}`);
+  return response.headers.get('x-consul-index') ?? '';
 }
 
 /** Changes the file and the key that the streams watch. */

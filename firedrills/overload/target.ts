@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
+import { must } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { expectHealthy, limitMemory } from '../support/health.ts';
 import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
 import { host, type Ports } from './connection.ts';
-import { type DataIds, writeData } from './data.ts';
+import { type DataIds, queryCatalog, writeData } from './data.ts';
 
 /** Computed before the load enlarges this process, by which `limitMemory` calibrates. */
 const smallMachine =
@@ -15,6 +16,8 @@ const smallMachine =
 const bystanderRoundMsMax = 2000;
 /** The bystander and the drill's own clients hold less than this. */
 const idleAccountBytesMax = 64 * 1024;
+const streamsSample = 'doozer_client_memory_bytes{stage="streams"}';
+const faultCounters = ['doozer_internal_errors_total', 'doozer_value_blocking_reads_total'];
 
 /** The node under load, with its data and its bystander. */
 export class Target {
@@ -25,6 +28,8 @@ export class Target {
   #bystander: Worker | null = null;
   #bystanderError: Error | null = null;
   #roundsMs: number[] = [];
+  /** The catalog's copy of /service, which counts as `streams` and outlasts its queries. */
+  #catalogBytes = 0;
 
   private constructor(node: Doozerd, ports: Ports, client: Client, ids: DataIds) {
     this.node = node;
@@ -45,6 +50,7 @@ export class Target {
     await until('the node to start', 20_000, isHealthy);
     const client = await connect({ addresses: [address] });
     const target = new Target(node, ports, client, await writeData(client, ports));
+    target.#catalogBytes = must((await target.#readSamples()).get(streamsSample), streamsSample);
     await target.#startBystander();
     return target;
   }
@@ -106,20 +112,29 @@ export class Target {
   /** Checks the node after the load's connections have closed. */
   async checkRecovery(): Promise<void> {
     expectHealthy(this.node);
-    const { value: metrics } = await until('the memory to be released', 10_000, async () => {
-      const text = await (await fetch(`http://${host}:${this.ports.main}/metrics`)).text();
-      const held = findSamples(text, 'doozer_client_memory_bytes', idleAccountBytesMax);
-      expect(held === '', held);
-      return text;
+    const { value: samples } = await until('the memory to be released', 10_000, async () => {
+      // Otherwise the copy might have expired, and a leak of its size would pass.
+      await queryCatalog(this.ports);
+      const read = await this.#readSamples();
+      for (const [name, bytes] of read) {
+        if (!name.startsWith('doozer_client_memory_bytes')) continue;
+        const heldBytes = name === streamsSample ? bytes - this.#catalogBytes : bytes;
+        expect(heldBytes <= idleAccountBytesMax, `${name} is released, but holds ${heldBytes}`);
+      }
+      return read;
     });
-    for (const name of ['doozer_internal_errors_total', 'doozer_value_blocking_reads_total'])
-      expect(findSamples(metrics, name, 0) === '', `${name} is 0`);
+    for (const [name, count] of samples) {
+      if (faultCounters.some((counter) => name.startsWith(counter)))
+        expect(count === 0, `${name} is 0, but it is ${count}`);
+    }
   }
-}
 
-/** Returns the samples of a metric that exceed `max`. */
-function findSamples(metrics: string, name: string, max: number): string {
-  expect(metrics.includes(`# TYPE ${name} `), `the node has the metric ${name}`);
-  const lines = metrics.split('\n').filter((line) => line.startsWith(name));
-  return lines.filter((line) => Number(line.split(' ').at(-1)) > max).join(', ');
+  /** Returns the node's metrics by name, including the labels. */
+  async #readSamples(): Promise<Map<string, number>> {
+    const text = await (await fetch(`http://${host}:${this.ports.main}/metrics`)).text();
+    for (const name of faultCounters)
+      expect(text.includes(`# TYPE ${name} `), `the node has the metric ${name}`);
+    const samples = text.matchAll(/^(doozer_.*) (\S+)$/gm);
+    return new Map(samples.map(([, name = '', value]) => [name, Number(value)]));
+  }
 }
