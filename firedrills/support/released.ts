@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url';
 import type * as library from '../../src/client/connect/index.ts';
 
 export const latestRelease = {
-  version: '0.9.0',
+  version: '0.10.0',
   /** Also the name of its directory in test/released. */
-  commit: '5074354',
+  commit: '32b72b9',
   /** The latest behaviour version that it knows. */
   behaviourVersion: 8,
 } as const;

@@ -19,6 +19,7 @@ import { checks as runChecksOf070 } from './samples-0.7-runs.ts';
 import { checks as checksOf080 } from './samples-0.8.ts';
 import { checks as agentChecksOf080 } from './samples-0.8-agents.ts';
 import { checks as checksOf090 } from './samples-0.9.ts';
+import { checks as checksOf0100 } from './samples-0.10.ts';
 import { connectReleased, Sandbox } from './support.ts';
 
 const allChecks = [
@@ -32,6 +33,7 @@ const allChecks = [
   ...checksOf080,
   ...agentChecksOf080,
   ...checksOf090,
+  ...checksOf0100,
 ];
 const checkOptions = ['title', 'since', 'needs', 'programs', 'env', 'isMain', 'isSlow', 'run'];
 for (const check of allChecks) rejectUnknownOptions(check, checkOptions);

@@ -78,9 +78,13 @@ sample(
     const client = await sandbox.connect('127.0.0.1:29146');
     const file = await eventually(() => client.get('/config/key-1', { local: true }));
     expect(file.text()).toBe('value 1');
-    const commitIndex = { '0.6.0': 1347, '0.7.0': 1344, '0.8.0': 1345, '0.9.0': 1293 }[
-      sandbox.version
-    ];
+    const commitIndex = {
+      '0.6.0': 1347,
+      '0.7.0': 1344,
+      '0.8.0': 1345,
+      '0.9.0': 1293,
+      '0.10.0': 1317,
+    }[sandbox.version];
     expect(await client.admin.status()).toMatchObject({ commitIndex });
   },
 );

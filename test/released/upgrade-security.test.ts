@@ -1,6 +1,6 @@
 // @slow
-// The upgrade steps for clusters that the safe defaults affect. test/server/daemon/security has
-// the step for an address other than loopback.
+// The settings that turn safe defaults off survive an upgrade. test/server/daemon/security has the
+// case of an address other than loopback.
 import { existsSync, statSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { freeAddresses } from '../../firedrills/support/processes.ts';

@@ -93,7 +93,7 @@ describe.runIf(canIsolate && hasPrograms('ip'))('in a network of its own @slow',
     expect(stdout, stderr).toBe('1\nhealthy\n');
   });
 
-  test('an open node of the latest release is upgraded with a variable that it ignores', () => {
+  test('an open node of the latest release still needs its variable after the upgrade', () => {
     const { stderr, stdout } = runIsolated(
       `line='-l 10.0.0.1 -w false --data-dir d'
       DOOZERD_INSECURE=true "$NODE" "$RELEASED/bin/doozerd.js" $line &

@@ -1,4 +1,4 @@
-// A program that follows the guides of 0.9.0. Change it only for a deliberate break.
+// A program that follows the guides of 0.10.0. Change it only for a deliberate break.
 // DOOZER_URI names a cluster with a secret.
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';

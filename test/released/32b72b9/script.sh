@@ -1,5 +1,5 @@
 #!/bin/sh
-# A script that follows the guides of 0.9.0. Change it only for a deliberate break.
+# A script that follows the guides of 0.10.0. Change it only for a deliberate break.
 # DOOZER_URI names a cluster, whose node has the address ADDRESS and the secret SECRET.
 set -eu
 exec </dev/null
