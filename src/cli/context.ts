@@ -87,7 +87,10 @@ export async function runAction<Options>(
     // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
     timeoutMs: Math.max(0, options.timeout ?? 0),
-    uri: getUri(options, terminal),
+    // A command that needs no cluster must work without a usable address.
+    get uri() {
+      return getUri(options, terminal);
+    },
     bootUri: getBootUri(options, terminal),
     leaseLengthMs: options.length ?? null,
     graceMs: options.grace ?? null,

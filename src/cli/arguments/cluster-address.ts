@@ -4,6 +4,7 @@ import { ClusterError, errorMessage, isMismatch } from '../../base/index.ts';
 import {
   cleanUri,
   defaultAddress,
+  emptyUriReason,
   parseAddress,
   parseUri,
   readEnvVariable,
@@ -57,9 +58,13 @@ function readNodeUri(env: Terminal['env']): string | undefined {
   }
 }
 
-/** Returns the cluster URI in full form, which child programs inherit. */
-export const getUri = (options: ClusterOptions, terminal: Environment): string =>
-  cleanUri(givenUri(options, terminal) ?? defaultAddress);
+/** Returns the cluster URI in full form, which child programs inherit. @throws CliError */
+export function getUri(options: ClusterOptions, terminal: Environment): string {
+  const given = givenUri(options, terminal);
+  if (given === undefined && terminal.env['DOOZER_URI'] !== undefined)
+    throw new CliError(`Error: ${emptyUriReason}`);
+  return cleanUri(given ?? defaultAddress);
+}
 
 /** Returns the boot cluster's URI in full form, or an empty string if there is none. */
 export const getBootUri = (options: ClusterOptions, { env }: Environment): string =>

@@ -33,7 +33,7 @@ run NAME exits with 1 if the run needs attention.
 
 Environment:
   DOOZER_URI         the cluster to use; --address takes precedence, but keeps the TLS settings and the
-                     secret of a doozers: URI that lists that HOST:PORT
+                     secret of a doozers: URI that lists that HOST:PORT; an empty value is an error
   DOOZER_BOOT_URI    the boot cluster, in which cluster names are looked up; --boot takes precedence
   DOOZER_TLSCA       for "doozers:", the CA file that verifies the nodes' certificates; "tlsca=" takes precedence
   DOOZER_TLSCERT     the client certificate file; "tlscert=" takes precedence

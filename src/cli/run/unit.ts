@@ -57,8 +57,10 @@ type Variable = readonly [name: string, value: string];
 function separateSecrets({ commandLine, env }: Pick<SystemdUnitPlan, 'env' | 'commandLine'>) {
   const [variables, secrets]: [Variable[], Variable[]] = [[], []];
   for (const name of copiedVariables) {
-    const value = env[name] ?? '';
-    if (value !== '') (hasSecret(value) ? secrets : variables).push([name, value]);
+    const value = env[name];
+    // Without its empty DOOZER_URI, the program would select the default cluster.
+    if (value === undefined || (value === '' && name !== 'DOOZER_URI')) continue;
+    (hasSecret(value) ? secrets : variables).push([name, value]);
   }
   const isSecret = markSecretWords(commandLine);
   let argumentCount = 0;

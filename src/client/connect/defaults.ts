@@ -3,6 +3,7 @@ import { ClusterError } from '../../base/index.ts';
 import {
   completeTlsFiles,
   defaultAddress,
+  emptyUriReason,
   ignoredSecretRemark,
   noSecretAdvicePrefix,
   parseUri,
@@ -23,7 +24,10 @@ export const namesNoCluster = (given: object): boolean =>
 /** Adds the cluster of the environment to `options`, which take precedence. @throws TypeError */
 export function withDefaultCluster(options: ConnectOptions, env: Variables): ConnectOptions {
   const uri = readEnvVariable(env, 'DOOZER_URI');
-  if (uri === undefined) return { ...options, addresses: [defaultAddress] };
+  if (uri === undefined) {
+    if (env['DOOZER_URI'] !== undefined) throw new TypeError(emptyUriReason);
+    return { ...options, addresses: [defaultAddress] };
+  }
   const parsed = parseUri(uri);
   if (parsed.kind === 'invalid') throw new TypeError(`Invalid DOOZER_URI: ${parsed.reason}`);
   const bootUri = options.bootUri ?? readEnvVariable(env, 'DOOZER_BOOT_URI');

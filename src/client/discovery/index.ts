@@ -20,6 +20,7 @@ export type { Variables } from './variables.ts';
 export {
   completeTlsFiles,
   defaultAddress,
+  emptyUriReason,
   ignoredSecretRemark,
   noSecretAdvicePrefix,
   readEnvVariable,

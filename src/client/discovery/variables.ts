@@ -6,6 +6,9 @@ export type Variables = Readonly<Record<string, string | undefined>>;
 /** The cluster to use if neither an argument nor DOOZER_URI names one. */
 export const defaultAddress = '127.0.0.1:8046';
 
+/** An empty DOOZER_URI usually comes from another variable that is not set, so it must not select the default. */
+export const emptyUriReason = `DOOZER_URI is set but empty; give it the cluster's address, or unset it to use ${defaultAddress}`;
+
 /**
  * Reads an environment variable, removing the byte order mark and carriage return that a Windows
  * file may add. Returns `undefined` if it is unset or empty.

@@ -87,6 +87,12 @@ describe('the address of the cluster', () => {
     expect(getUri({ address: text }, { env: {} })).toBe(uri);
   });
 
+  it('is not the default if DOOZER_URI is empty', () => {
+    const env = { DOOZER_URI: '', DOOZER_NODE_URI_FILE: '/missing/doozer-uri' };
+    expect(() => getUri({}, { env })).toThrow('DOOZER_URI is set but empty');
+    expect(getUri({ address: 'a:1' }, { env })).toBe(getUri({ address: 'a:1' }, { env: {} }));
+  });
+
   it('is called the default in a connection error only if none was given', () => {
     const error = new ClusterError('ERR_UNREACHABLE', 'Cannot reach it');
     expect(withAddressHint(error, {}, { env: {} })).toMatchObject({

@@ -40,8 +40,14 @@ it.each([
   await expect(connect(where)).rejects.toThrow(TypeError);
 });
 
+it.each(['', '\r'])('does not take the DOOZER_URI %j for the default cluster', async (uri) => {
+  vi.stubEnv('DOOZER_URI', uri);
+  expect(() => withDefaultCluster({}, process.env)).toThrow('DOOZER_URI is set but empty');
+  await (await connect((await serve(new FakeCluster())).address)).close();
+});
+
 it('completes the options as the command line does', () => {
-  expect(withDefaultCluster({}, { DOOZER_URI: '' })).toEqual({ addresses: ['127.0.0.1:8046'] });
+  expect(withDefaultCluster({}, {})).toEqual({ addresses: ['127.0.0.1:8046'] });
   const files = { DOOZER_TLSCA: 'ca', DOOZER_TLSCERT: 'cert', DOOZER_TLSKEY: 'key' };
   expect(withDefaultCluster({}, { ...files, DOOZER_URI: 'a' })).toEqual({ uri: 'a' });
   expect(withDefaultCluster({}, { ...files, DOOZER_URI: 'doozers:?ca=a&tlsca=own' }).tls).toEqual({

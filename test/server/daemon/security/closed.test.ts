@@ -68,7 +68,9 @@ const setUps: Record<string, (nodes: TestNodes) => SetUp> = {
   }),
   'doozer init, also in the image, compose-secure.yaml and kustomization.yaml': (nodes) => {
     const setUp = writeInitFile(nodes);
-    return { ...setUp, env: { ...readImage().env, ...setUp.env } };
+    // Compose passes these on as empty strings if the shell lacks them.
+    const empty = { DOOZER_URI: '', DOOZER_BACKUP_SECRET: '' };
+    return { ...setUp, env: { ...readImage().env, ...empty, ...setUp.env } };
   },
   'compose.yaml': () => readComposeService('doozer-1', { CLUSTER_SECRET: secret }),
   'kubernetes.yaml': () => readPods('default', { doozer: { secret }, 'doozer-backup': {} })[0],
