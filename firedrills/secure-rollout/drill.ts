@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
 import { connect } from '../../src/client/connect/index.ts';
@@ -84,14 +84,16 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   }
   await stopWriters();
 
-  for (const [uri, args, refusal] of [
-    [`${plainUri}&sk=${secret}`, secretArgs, 'accepts only TLS'],
-    [tlsUri, tlsArgs, 'secret: peer has none'],
+  const directory = join(scratch.folder, 'local.doozer', cluster.address(2).replace(':', '-'));
+  for (const [uri, args, mark, refusal] of [
+    [`${plainUri}&sk=${secret}`, secretArgs, 'needs-tls', 'accepts only TLS'],
+    [tlsUri, tlsArgs, 'needs-secret', 'secret: peer has none'],
   ] as const) {
     const { status, stderr } = await scratch.doozer(uri, ['put', '/intruder', 'x']);
     expect(status !== 0, 'a client without TLS or without the secret cannot write');
     reporter.log(`a client gets: ${stderr.trim().split('\n')[0]}`);
-    await restart(2, [...args, '--insecure']);
+    rmSync(join(directory, mark));
+    await restart(2, args);
     await until(`a member to be refused with "${refusal}"`, restartMs, () =>
       nodes[2].output.split('"stopped"').at(-1)?.includes(refusal) ? true : null,
     );

@@ -186,7 +186,7 @@ function describeRetainedWrites({
     : `the log shown above; this node once had entries up to ${formatPosition(lostThrough)}, which are lost`;
 }
 
-/** Only a warning, because a data directory does not record whether its cluster has a backup. */
+/** Only a warning, because the store may be lost too. */
 function describeUncheckedBackup({ revisionBefore }: EpochPlan, isConfirmed: boolean): string {
   const remedy = isConfirmed
     ? `before you start this node, run "doozer backup get STORE /ctl/name", and restore the backup instead if that reports a revision above ${revisionBefore}`

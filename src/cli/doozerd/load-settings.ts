@@ -10,6 +10,7 @@ import type { Terminal } from '../terminal.ts';
 import { nearestSetting, type SettingSpec, settingSpecs, variableName } from './names.ts';
 import { resolveSetting } from './resolve-setting.ts';
 import {
+  backupOffName,
   badUsageError,
   describeSetting,
   type Setting,
@@ -43,7 +44,6 @@ export async function loadSettings(
     file === undefined ? new Map<string, Setting>() : await fromFile(file),
   ];
   const settings = new Map<string, Setting>();
-  let isBackupOff = false;
   for (const spec of [
     ...settingSpecs,
     { name: 'fill', valuePlaceholder: 'time', secret: undefined },
@@ -57,11 +57,12 @@ export async function loadSettings(
       if (given === undefined) continue;
       const setting = resolveSetting(spec, given, terminal);
       if (setting !== null) settings.set(name, setting);
-      else if (name === 'backup') isBackupOff = true;
+      else if (name === 'backup') settings.set(backupOffName, given);
       break;
     }
   }
-  if (isBackupOff) for (const name of ['backup-key', 'backup-secret']) settings.delete(name);
+  if (settings.has(backupOffName))
+    for (const name of ['backup-key', 'backup-secret']) settings.delete(name);
   adaptFileToReplica(settings);
   warnIfAuthorityIsPublic(settings, file, terminal);
   reportRepeatedFlags(flags, terminal);

@@ -16,6 +16,7 @@ import { parseGoBoolean } from '../arguments/command-line.ts';
 import { parseAnyDuration } from '../arguments/durations.ts';
 import { formatFlagNumber, variableName } from './names.ts';
 import {
+  backupOffName,
   badUsageError,
   describeSetting,
   type Setting,
@@ -51,6 +52,7 @@ export function daemonOptions(
       dataDirectory: defaultDataDirectory(config.clusterName, config.listen),
       ...findProductionSign(settings, config),
     }),
+    ...(settings.has(backupOffName) && { isBackupOff: true }),
     version,
   };
 }

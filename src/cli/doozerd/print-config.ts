@@ -2,7 +2,7 @@ import { limits } from '../../base/index.ts';
 import { maskSecretsInMessage } from '../../core/secrets/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
 import { type SettingSpec, settingSpecs } from './names.ts';
-import type { Settings } from './setting.ts';
+import { backupOffName, type Settings } from './setting.ts';
 
 const valueWidth = 40;
 
@@ -24,6 +24,7 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
     web: options.web === 'default' ? '(first free port from 8000)' : (options.web ?? 'false'),
     'web-edit': String(options.webEdit === true),
     etcd: options.etcd,
+    backup: options.isBackupOff ? 'none' : undefined,
     join: options.attach.join() || undefined,
     seed: options.seeds?.join(),
     'hand-over-slot': String(options.handsOverSlot === true),
@@ -43,7 +44,8 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
   // A secret has one line, whose source is its file setting if that was used.
   const shown = settingSpecs.filter(({ name }) => !name.endsWith('-file'));
   const rows = shown.map((spec) => {
-    const setting = settings.get(spec.name);
+    const isOff = spec.name === 'backup' && options.isBackupOff;
+    const setting = settings.get(isOff ? backupOffName : spec.name);
     return [
       spec.name,
       formatValue(spec),

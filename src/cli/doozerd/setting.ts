@@ -18,6 +18,9 @@ export type Setting = {
 /** The settings that were given, by the long names of their flags. */
 export type Settings = ReadonlyMap<string, Setting>;
 
+/** The name under which `Settings` has a value of `backup` that turns it off. */
+export const backupOffName = 'backup-off';
+
 export const settingValue = (settings: Settings, name: string): string | null =>
   settings.get(name)?.values.at(-1) ?? null;
 

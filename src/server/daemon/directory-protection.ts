@@ -1,8 +1,8 @@
-// Keeps the data of a node from becoming readable by accident: through a start that lacks the secret
-// or TLS of the previous one, or through the modes of its files.
+// Keeps the data of a node from losing a protection by accident: through a start that lacks the
+// secret, the TLS or the backup of the previous one, or through the modes of its files.
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { ClusterError, errorMessage } from '../../base/index.ts';
 import { makePrivate, makeTreePrivate } from '../../io/directories/index.ts';
 import type { Disk, Logger } from '../../io/interfaces/index.ts';
@@ -20,19 +20,27 @@ const listProtections = (options: DaemonOptions) => [
 
 /** @throws ERR_BAD_ARGUMENT if the node lacks a protection that its directory has recorded. */
 export function rejectLostProtection(directory: string, options: DaemonOptions): void {
-  if (options.isInsecure) return;
-  const lost = listProtections(options)
-    .filter(({ isOn, mark }) => !isOn && existsSync(join(directory, mark)))
-    .map(({ name }) => name)
-    .join(' and ');
-  if (lost === '') return;
+  const isMarked = (mark: string): boolean => existsSync(join(directory, mark));
+  const lost = listProtections(options).filter(({ isOn, mark }) => !isOn && isMarked(mark));
+  if (lost.length > 0) {
+    const names = lost.map(({ name }) => name).join(' and ');
+    // No option does this, because it could stay in a file until the next accident.
+    const files = lost.map(({ mark }) => `"${resolve(directory, mark)}"`).join(' and ');
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `Cannot start without ${names}, which the node in "${directory}" had before: restore the missing settings. To remove that protection on purpose, delete ${files}`,
+    );
+  }
+  // A replica cannot have a backup.
+  if (options.backup || options.isBackupOff || options.isReplica) return;
+  if (!isMarked(securityMarks.backup)) return;
   const option =
     options.program === 'doozer-etcd'
-      ? 'DOOZERD_INSECURE=true'
-      : '--insecure ("insecure" in startNode)';
+      ? 'DOOZERD_BACKUP=none'
+      : '--backup none ("backup: false" in startNode)';
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot start without ${lost}, which the node in "${directory}" had before: restore the missing settings. To remove that protection on purpose, start the node once with ${option}`,
+    `Cannot start without a backup, which the node in "${directory}" had before: restore the missing setting, which may be an empty DOOZERD_BACKUP. To run without a backup on purpose, start the node once with ${option}`,
   );
 }
 
@@ -49,18 +57,28 @@ export async function protectDirectory(
     // Without this file, the directory may be another program's.
     if (!(await disk.exists(dataDirNames.identity))) return;
     await tightenModes(disk.name);
-    for (const { isOn, mark } of listProtections(options)) {
-      if (isOn === (await disk.exists(mark))) continue;
-      if (isOn) await (await disk.open(mark, 'create'))?.close();
-      else await disk.remove(mark);
+    const backup = { mark: securityMarks.backup, isOn: options.backup !== undefined };
+    for (const { isOn, mark } of [...listProtections(options), backup]) {
+      if (!isOn || (await disk.exists(mark))) continue;
+      await (await disk.open(mark, 'create'))?.close();
       await disk.syncDirectory('');
     }
+    if (options.isBackupOff && (await forgetBackup(disk)))
+      logger.error({}, 'the backup is turned off, so this node no longer writes to its store');
   } catch (error) {
     logger.error(
       { error: errorMessage(error) },
-      'cannot record whether this node has a secret and TLS; the next start tries again',
+      'cannot record whether this node has a secret, TLS and a backup; the next start tries again',
     );
   }
+}
+
+/** Lets the node start without a backup. Returns true if it had one. */
+export async function forgetBackup(disk: Disk): Promise<boolean> {
+  if (!(await disk.exists(securityMarks.backup))) return false;
+  await disk.remove(securityMarks.backup);
+  await disk.syncDirectory('');
+  return true;
 }
 
 const ownNames: ReadonlySet<string> = new Set([

@@ -6,6 +6,7 @@ import { type ConflictRecord, type OwnLog, readKnownEpochs } from '../backup/ind
 import { type EpochPlan, startEpoch } from '../lifecycle/index.ts';
 import { openBackupStore } from './backup-store.ts';
 import { openExistingDirectory, requireDirectoryOwner } from './data-directory.ts';
+import { forgetBackup } from './directory-protection.ts';
 import {
   describeRunning,
   isRunning,
@@ -75,7 +76,11 @@ export async function newEpoch(
       ...(request.isConfirmed ? { remedy: request.remedy } : { isPreview: true }),
     },
     async ({ otherMembers, clusterName, isQuorum }) => {
-      if (mode === 'copy') return request.isConfirmed;
+      if (mode === 'copy') {
+        // The backup belongs to the original. No node starts here until the copy is complete.
+        if (request.isConfirmed) await forgetBackup(disk);
+        return request.isConfirmed;
+      }
       others = await probeMembers(otherMembers, clusterName, request);
       const running = others.filter(isRunning);
       if (!request.isConfirmed || running.length === 0 || mode === 'forced')

@@ -39,7 +39,7 @@ export type DaemonOptions = InstanceOptions &
     readonly isWebAddressExplicit: boolean;
     /** Set if `dataDirectory` is the default, which a new node must not use because of this setting. */
     readonly dataDirectoryRequiredBy?: string;
-    /** Allows a start that is open to other machines, or that lacks a recorded secret or TLS. */
+    /** Allows a start that is open to other machines. */
     readonly isInsecure?: boolean;
     /** Lets the web view change data. */
     readonly webEdit?: boolean;
@@ -74,6 +74,8 @@ export type DaemonOptions = InstanceOptions &
     readonly disk?: Disk;
     /** Absent if no backup is configured. */
     readonly backup?: BackupOptions;
+    /** True if the operator has turned the backup off, as opposed to omitting it. */
+    readonly isBackupOff?: boolean;
     readonly logLevel: LogLevel;
     /** Default: JSON. */
     readonly logFormat?: LogFormat;

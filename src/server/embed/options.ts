@@ -56,7 +56,11 @@ export function resolveNodeConfig(options: StartNodeOptions): EmbeddedNodeConfig
   }
   const advertise =
     config.advertise === undefined ? null : parseAdvertisedAddress(config.advertise);
-  return { ...config, ...(advertise !== null && { advertise }) };
+  return {
+    ...config,
+    ...(advertise !== null && { advertise }),
+    ...(options.backup === false && { isBackupOff: true }),
+  };
 }
 
 /** Also rejects unknown options: with a misspelt `seed`, for example, the node would bootstrap a separate cluster. */
@@ -75,6 +79,7 @@ function checkTypes(options: object, prefix: string): void {
       throw new TypeError(`There is no option "${name}"; ${optionHint(key, known)}`);
     }
     if (value === undefined || (name === 'data' && value === null)) continue;
+    if (name === 'backup' && value === false) continue;
     checkType(name, value, type);
     if (type === 'object') checkTypes(value, `${name}.`);
   }
@@ -103,7 +108,7 @@ const absolute = (path: string | undefined): string | undefined => path && resol
 function toValues(options: StartNodeOptions): OptionValues {
   const { backup, data, tls } = options;
   const given = options as Readonly<Record<string, unknown>>;
-  const store = backup?.store ?? '';
+  const store = backup ? (backup.store ?? '') : '';
   return {
     ...Object.fromEntries(sharedOptionEntries.map(([name]) => [name, given[name]])),
     data: absolute(data ?? undefined),

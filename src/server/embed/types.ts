@@ -65,7 +65,7 @@ export type StartNodeOptions = {
   readonly anonymousRead?: boolean;
   /**
    * Starts without a secret on an address other than loopback, where anyone who reaches the node can
-   * read and change all data. Also starts without the secret or TLS that `data` had. (--insecure)
+   * read and change all data. (--insecure)
    */
   readonly insecure?: boolean;
   /** Enables TLS on all ports and for peer connections. (--tls-cert, --tls-key, --tls-ca, --tls-client-auth) */
@@ -133,8 +133,11 @@ export type StartNodeOptions = {
    * limits all data. Ignored without `data`. (--disk-quota)
    */
   readonly diskQuotaBytes?: number;
-  /** Backs up committed data continuously, in a separate process. (--backup) */
-  readonly backup?: NodeBackup;
+  /**
+   * Backs up committed data continuously, in a separate process. If `data` had a backup, the node
+   * starts without one only with `false`. (--backup)
+   */
+  readonly backup?: NodeBackup | false;
   /**
    * Paths or globs, such as `/config/**`. The node logs which of its own clients changed a matching
    * file, but never the contents. Deletions through a lease are not logged. (--audit)

@@ -333,8 +333,12 @@ describe('a value that is not meant literally', () => {
   });
 
   it('turns off the backup and the etcd API', async () => {
-    expect(await withYaml('backup: false\nbackup-key: k\netcd: Off')).toEqual(await run([]));
-    expect(await withYaml('backup: b', { DOOZERD_BACKUP: 'no' })).toEqual(await run([]));
+    const plain = await run([]);
+    const off = { ...plain, options: { ...plain.options, isBackupOff: true } };
+    expect(await withYaml('backup: false\nbackup-key: k\netcd: Off')).toEqual(off);
+    expect(await withYaml('backup: b', { DOOZERD_BACKUP: 'no' })).toEqual(off);
+    expect(await run(['--backup', 'none'])).toEqual(off);
+    expect(await run([], { DOOZERD_BACKUP: '' })).toEqual(plain);
   });
 });
 

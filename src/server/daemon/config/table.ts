@@ -167,7 +167,7 @@ export const nodeOptions = {
   insecure: {
     type: 'boolean',
     flag: 'insecure',
-    help: 'start without a secret on an address other than loopback, where anyone who reaches the node can read and change all data; also start without the secret or TLS that the data directory had',
+    help: 'start without a secret on an address other than loopback, where anyone who reaches the node can read and change all data',
   },
   tlsAuthority: {
     type: 'string',
@@ -358,7 +358,7 @@ export const nodeOptions = {
     type: 'string',
     flag: 'backup',
     placeholder: 'store',
-    help: 'continuously back up committed data to this directory or s3://BUCKET/PREFIX; initialise it once with "doozer backup init"',
+    help: 'continuously back up committed data to this directory or s3://BUCKET/PREFIX; initialise it once with "doozer backup init"; a node that had a backup starts without one only with "none"',
     format: matching('a directory or s3://BUCKET/PREFIX', (text) => text !== ''),
   },
   'backup.keyFile': {

@@ -38,8 +38,12 @@ export const dataDirNames = {
   headroom: 'headroom',
 } as const;
 
-/** Empty files that record how the node was protected at its latest start. */
-export const securityMarks = { secret: 'needs-secret', tls: 'needs-tls' } as const;
+/** Empty files that record which protections the node has had. */
+export const securityMarks = {
+  secret: 'needs-secret',
+  tls: 'needs-tls',
+  backup: 'needs-backup',
+} as const;
 
 /**
  * Returns the temporary path for a top-level file that a running node replaces regularly. `cp -r` fails

@@ -6,7 +6,7 @@ export const daemonOptionNames = splitNames(`
   clientsPerAddress clusterName connectionsMax dataDirectory disk diskQuotaBytes etcd
   etcdAdvertisedUrls etcdBcryptCost etcdHosts etcdListenUrls etcdMetricsUrls etcdName
   etcdPeerUrls etcdRetention etcdTls eventSeconds followsMemberList founders handsOverSlot
-  historyRevisions historySeconds initialEtcdData isInsecure isReplica isWebAddressExplicit leavesOnStop
+  historyRevisions historySeconds initialEtcdData isBackupOff isInsecure isReplica isWebAddressExplicit leavesOnStop
   listen logFormat logLevel memory memoryLimits minVoters mixedSchemes needsVacantAddress
   onInstanceStarted packedEntries portBinder prefersLogToSnapshot program promoteAfterMs pulseMs
   quotaBytes restoreWaitMs secrets seedCount seeds seedUrls server servesOnlyLocalClients
