@@ -11,13 +11,26 @@ const specifiers = [
   ...['chrono-node/en', 'diff', 'dotenv', 'jsonc-parser'],
   ...['prom-client', 'properties-file/parser', 'smol-toml', 'toml-eslint-parser'],
   ...['undici', 'yaml'],
-  ...['@aws-sdk/credential-provider-node', '@smithy/core/config', '@smithy/fetch-http-handler'],
+  ...['@smithy/core/config', '@smithy/fetch-http-handler'],
 ];
 
-const toBaseName = (specifier) => `package-${specifier.replace('@', '').replaceAll('/', '-')}`;
+/** These have most of their code in common, so one file exports the names of all of them. */
+const awsProviders = [
+  ...['http', 'login', 'sso'].map((name) => `@aws-sdk/credential-provider-${name}`),
+  ...['@aws-sdk/nested-clients/sts', '@smithy/credential-provider-imds'],
+];
+
+const toBaseName = (specifier) =>
+  awsProviders.includes(specifier)
+    ? 'package-aws-providers'
+    : `package-${specifier.replace('@', '').replaceAll('/', '-')}`;
+
+const specifiersByBaseName = Map.groupBy([...specifiers, ...awsProviders], toBaseName);
 
 /** The file of each specifier in dist/lib. */
-export const packageFiles = new Map(specifiers.map((name) => [name, `${toBaseName(name)}.cjs`]));
+export const packageFiles = new Map(
+  [...specifiers, ...awsProviders].map((name) => [name, `${toBaseName(name)}.cjs`]),
+);
 
 /**
  * Returns the specifier with which a bundle loads an installed package. msgpackr's main entry would load
@@ -29,7 +42,9 @@ export const toInstalledSpecifier = (name) =>
 export const bundlePackages = () =>
   build({
     absWorkingDir: top,
-    entryPoints: Object.fromEntries(specifiers.map((name) => [toBaseName(name), `entry:${name}`])),
+    entryPoints: Object.fromEntries(
+      specifiersByBaseName.keys().map((name) => [name, `entry:${name}`]),
+    ),
     outdir: join(top, 'dist', 'lib'),
     outExtension: { '.js': '.cjs' },
     write: false,
@@ -51,13 +66,14 @@ const packageEntries = {
   name: 'package-entries',
   setup({ onLoad, onResolve }) {
     onResolve({ filter: /^entry:/ }, ({ path }) => ({ path: path.slice(6), namespace: 'entry' }));
-    onLoad({ filter: /./, namespace: 'entry' }, ({ path }) => ({
-      contents: `module.exports = require('${path}');`,
-      resolveDir: top,
-    }));
+    onLoad({ filter: /./, namespace: 'entry' }, ({ path }) => {
+      const modules = specifiersByBaseName.get(path).map((name) => `require('${name}')`);
+      const exported = modules.length === 1 ? modules[0] : `Object.assign({}, ${modules})`;
+      return { contents: `module.exports = ${exported};`, resolveDir: top };
+    });
     // One package may use another, whose state they must share.
     onResolve({ filter: /^[@a-z]/ }, ({ path, importer }) =>
-      packageFiles.has(path) && importer !== path
+      specifiers.includes(path) && importer !== toBaseName(path)
         ? { path: `./${packageFiles.get(path)}`, external: true }
         : undefined,
     );

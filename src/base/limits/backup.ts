@@ -30,8 +30,14 @@ export const backupLimits = {
   storePageNames: 1000,
   /** Concurrent object deletions. */
   storeDeletesMax: 16,
-  /** The timeout for fetching credentials. */
+  /** An idle connection is closed after this long, so that none outlasts an attempt that times out. */
+  storeIdleConnectionMs: 4000,
+  /** The timeout for fetching credentials, and that for a `credential_process` on a terminal. */
   storeCredentialsMs: 10_000,
+  storeCredentialsPromptMs: 120_000,
+  /** Credentials are renewed this long before they expire, at most once in the second period. */
+  storeRenewMs: 300_000,
+  storeRenewRetryMs: 10_000,
   /**
    * Concurrent file system calls to a backup directory; further ones wait. A hung call occupies one
    * of the four threads that the WAL also needs.

@@ -1,11 +1,17 @@
 // Sends requests to S3 and STS through the configured proxy, and with the configured certificate authorities.
 import { readFile } from 'node:fs/promises';
 import { BlockList, isIP } from 'node:net';
-import { getHomeDir } from '@smithy/core/config';
-import { Agent, type Dispatcher, fetch, ProxyAgent, type RequestInit as UndiciInit } from 'undici';
-import { ClusterError, decodeText, trimBlanks } from '../../base/index.ts';
+import {
+  Agent,
+  type Dispatcher,
+  fetch,
+  Pool,
+  ProxyAgent,
+  type RequestInit as UndiciInit,
+} from 'undici';
+import { ClusterError, decodeText, limits, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
-import type { AwsProfile } from './profile.ts';
+import { type AwsProfile, expandHome } from './profile.ts';
 import { storeRefusedError } from './store-errors.ts';
 import type { Fetch } from './web.ts';
 
@@ -22,7 +28,12 @@ export class ProxyFailure extends Error {
 /** @throws ERR_BAD_ARGUMENT if the CA bundle cannot be used. */
 export async function createFetch(env: Env, profile: AwsProfile): Promise<Fetch> {
   const ca = await readCaBundle(env, profile);
-  const tls = ca === null ? {} : { ca };
+  // Aborting a request of HTTP/2 leaves its connection open, so a retry would reuse a dead one.
+  const tls = { allowH2: false, ...(ca !== null && { ca }) };
+  // A server may offer to keep idle connections for minutes, and each dead one would cost an attempt.
+  const poolOptions = { allowH2: false, keepAliveMaxTimeout: limits.storeIdleConnectionMs };
+  const factory = (origin: string | URL, options: object): Dispatcher =>
+    new Pool(origin, { ...options, ...poolOptions });
   const dispatchers = new Map<string, Dispatcher>();
   return async (url, init) => {
     const proxy = proxyFor(new URL(url), env);
@@ -31,9 +42,9 @@ export async function createFetch(env: Env, profile: AwsProfile): Promise<Fetch>
     const dispatcher =
       dispatchers.get(uri) ??
       (proxy === null
-        ? new Agent({ connect: tls })
+        ? new Agent({ connect: tls, factory })
         : // Proxies usually allow tunnels only for HTTPS.
-          new ProxyAgent({ uri, requestTls: tls, proxyTls: tls, proxyTunnel: false }));
+          new ProxyAgent({ uri, requestTls: tls, proxyTls: tls, proxyTunnel: false, factory }));
     dispatchers.set(uri, dispatcher);
     const options = {
       ...(init as Omit<UndiciInit, 'dispatcher'>),
@@ -57,11 +68,9 @@ async function readCaBundle(env: Env, profile: AwsProfile): Promise<string | nul
       'ERR_BAD_ARGUMENT',
       `Cannot use "${path}" from ${given ? 'AWS_CA_BUNDLE' : "the profile's ca_bundle"}: ${reason}`,
     );
-  const bytes = await readFile(path.replace(/^~(?=\/)/, getHomeDir)).catch(
-    (error: NodeJS.ErrnoException) => {
-      throw invalid(`the file cannot be read (${error.code})`);
-    },
-  );
+  const bytes = await readFile(expandHome(path)).catch((error: NodeJS.ErrnoException) => {
+    throw invalid(`the file cannot be read (${error.code})`);
+  });
   const text = decodeText(bytes);
   if (text === null)
     throw invalid('it is not in UTF-8; convert it, or remove the text between the certificates');

@@ -9,7 +9,8 @@ import {
   objectUrl,
   percentEncode,
 } from './bucket.ts';
-import type { CredentialSource, Credentials } from './credentials.ts';
+import type { CredentialCache } from './credentials/cache.ts';
+import type { Credentials } from './credentials/values.ts';
 import {
   classifyNetworkError,
   classifyResponse,
@@ -47,7 +48,7 @@ const clockSkewMsMax = 300_000;
 /** Sends signed requests to one bucket, and retries transient failures. */
 export class S3Client {
   readonly #bucket: Bucket;
-  readonly #credentials: CredentialSource;
+  readonly #credentials: CredentialCache;
   readonly #attemptTimeoutMs: number;
   readonly #fetch: Fetch;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
@@ -55,12 +56,7 @@ export class S3Client {
   /** How far the server's clock is ahead of ours. */
   #serverClockAheadMs = 0;
 
-  constructor(
-    bucket: Bucket,
-    credentials: CredentialSource,
-    attemptTimeoutMs: number,
-    send: Fetch,
-  ) {
+  constructor(bucket: Bucket, credentials: CredentialCache, attemptTimeoutMs: number, send: Fetch) {
     this.#fetch = send;
     this.#bucket = bucket;
     this.#region = bucket.region;

@@ -42,6 +42,10 @@ const transientStatuses: ReadonlySet<number> = new Set([408, 409, 429, 500, 502,
  */
 const isOriginErrorStatus = (status: number): boolean => status >= 520 && status <= 530;
 
+/** Returns true if a proxy or a source of credentials may respond differently to a retry. */
+export const isTransientStatus = (status: number): boolean =>
+  status >= 500 || transientStatuses.has(status);
+
 export const unencryptedFailure: S3Failure = {
   code: 'ERR_STORE_REFUSED',
   message:
@@ -119,7 +123,7 @@ export function classifyNetworkError(error: unknown): S3Failure {
   // undici reports the proxy's status only in the text.
   const [, proxyStatus] = /^Proxy .*\((\d{3})\)/.exec(message) ?? [];
   if (proxyStatus !== undefined) {
-    const isTransient = Number(proxyStatus) >= 500 || transientStatuses.has(Number(proxyStatus));
+    const isTransient = isTransientStatus(Number(proxyStatus));
     return {
       code: isTransient ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
       message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,

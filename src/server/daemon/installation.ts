@@ -7,7 +7,8 @@ import { ClusterError, errorMessage } from '../../base/index.ts';
 import type { DaemonOptions } from './options.ts';
 
 const s3Packages = [
-  '@aws-sdk/credential-provider-node',
+  // Its file contains the other providers too.
+  '@aws-sdk/credential-provider-sso',
   '@smithy/core/config',
   '@smithy/fetch-http-handler',
   'aws4fetch',

@@ -1,171 +1,358 @@
-import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
 import { createFetch } from '../../../src/io/object-store/connection.ts';
-import { CredentialSource } from '../../../src/io/object-store/credentials.ts';
+import { CredentialCache } from '../../../src/io/object-store/credentials/cache.ts';
+import { CredentialFetcher } from '../../../src/io/object-store/credentials/fetcher.ts';
 import { readProfile } from '../../../src/io/object-store/profile.ts';
 import { findFreeAddress } from '../../support/free-addresses.ts';
-import {
-  type CredentialsServer,
-  credentialsJson,
-  credentialsServer,
-  stsResponse,
-} from './support/credentials-server.ts';
-import { useS3Env } from './support/env.ts';
+import { createHome, keyLines, roles, sources } from './support/credential-sources.ts';
+import { credentialsJson, stsResponse } from './support/credentials-server.ts';
 
-let home: string;
-let server: CredentialsServer;
+let fixture: Awaited<ReturnType<typeof createHome>>;
+let { home, server, write, use } = {} as typeof fixture;
 beforeEach(async () => {
-  home = mkdtempSync(join(tmpdir(), 'doozer-aws-'));
-  server = await credentialsServer();
-});
-afterEach(async () => {
-  rmSync(home, { recursive: true, force: true });
-  await server.close();
+  fixture = await createHome();
+  ({ home, server, write, use } = fixture);
 });
 
-/** Every credential source is either disabled or points at this test's own files and server. */
-const use = (more = {}) =>
-  useS3Env('', {
-    HOME: home,
-    AWS_ACCESS_KEY_ID: '',
-    AWS_SECRET_ACCESS_KEY: '',
-    AWS_CONFIG_FILE: '~/config',
-    AWS_EC2_METADATA_SERVICE_ENDPOINT: server.endpoint,
-    AWS_ENDPOINT_URL_STS: server.endpoint,
-    AWS_ENDPOINT_URL_SSO: server.endpoint,
-    ...more,
-  });
-const createSource = async (more = {}) => {
+const createFetcher = async (more = {}) => {
   use(more);
-  return new CredentialSource('eu-west-3', await createFetch(process.env, {}));
+  return new CredentialFetcher('eu-west-3', await createFetch(process.env, {}), 60_000);
 };
-const find = async (more = {}) => (await createSource(more)).get();
-const write = (file: string, text: string) => writeFileSync(join(home, file), text);
-const keys = 'aws_access_key_id = OWN\naws_secret_access_key = S\n';
+const find = async (more = {}) => (await createFetcher(more)).fetch();
+const failure = (code: string, text: string) => ({ code, message: expect.stringContaining(text) });
+const refusal = (text: string) => failure('ERR_STORE_REFUSED', text);
+const outage = (text: string) => failure('ERR_STORE_UNREACHABLE', text);
+const own = keyLines('OWN');
+const environmentKeys = { AWS_ACCESS_KEY_ID: 'ENV', AWS_SECRET_ACCESS_KEY: 'S' };
+const expiresAtMs = Date.parse('2099-01-02T03:04:05Z');
 
 describe('credentials', () => {
   test('come from the environment, even if AWS_PROFILE is set, and otherwise from the profile', async () => {
-    write('config', `\ufeff[profile backup]\r\n${keys}`);
+    write('config', `\ufeff[profile backup]\r\n${own}`);
     const given = { AWS_ACCESS_KEY_ID: 'AK\n', AWS_SECRET_ACCESS_KEY: ' SK' };
     const profile = { AWS_PROFILE: 'backup' };
     expect(await find({ ...given, ...profile })).toMatchObject({
       accessKeyId: 'AK',
       secretAccessKey: 'SK',
+      sessionToken: '',
+      expiresAtMs: Infinity,
     });
     expect(await find(profile)).toMatchObject({ accessKeyId: 'OWN' });
   });
 
-  test('come from a command, whose output no error quotes', async () => {
-    write('answer', credentialsJson({ Version: 1 }));
-    write('config', `[default]\ncredential_process = cat "${home}/answer"\n`);
-    expect(await find()).toMatchObject({ accessKeyId: 'AK' });
-    write('answer', 'hunter2');
-    await expect(find()).rejects.toThrow(/^(?!.*hunter2)cannot fetch S3 credentials/s);
+  test('come from the shared files, in the formats that editors save', async () => {
+    write(
+      'credentials',
+      '\ufeff# mine\r\n[ default ]\r\naws_access_key_id = AK\r\n  aws_secret_access_key=SK/+= ; old\r\n\r\n[backup]\naws_access_key_id=AK2\naws_secret_access_key = SK2\n',
+    );
+    expect(await find()).toMatchObject({ accessKeyId: 'AK', secretAccessKey: 'SK/+=' });
+    expect(await find({ AWS_PROFILE: 'backup' })).toMatchObject({ accessKeyId: 'AK2' });
   });
 
-  test('come from an SSO login', async () => {
-    const url = 'https://sso.test/start';
-    write(
-      'config',
-      `[default]\nsso_start_url = ${url}\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = r`,
-    );
-    mkdirSync(join(home, '.aws/sso/cache'), { recursive: true });
-    write(
-      `.aws/sso/cache/${createHash('sha1').update(url).digest('hex')}.json`,
-      '{"accessToken":"t","expiresAt":"2099-01-01T00:00:00Z"}',
-    );
-    const roleCredentials = {
-      accessKeyId: 'SSO',
-      secretAccessKey: 'S',
-      sessionToken: 'T',
-      expiration: 4e12,
-    };
-    server.answers.set('GET /federation/credentials?account_id=1&role_name=r', {
-      body: JSON.stringify({ roleCredentials }),
-    });
-    expect(await find()).toMatchObject({ accessKeyId: 'SSO' });
+  test.each(Object.keys(sources))('come from %s, whose 503 is temporary', async (name) => {
+    const { env, key = 'OWN', request } = sources[name](fixture);
+    const fetcher = await createFetcher(env);
+    server.faults.set(request, Array(2).fill({ status: 503, body: '' }));
+    await expect(fetcher.fetch()).rejects.toMatchObject(outage('status'));
+    server.faults.clear();
+    expect(await fetcher.fetch()).toMatchObject({ accessKeyId: key });
+  });
+
+  test('are temporarily unavailable while the token of an SSO session cannot be refreshed', async () => {
+    sources['an SSO session'](fixture);
+    server.answers.set('POST /token', { status: 503, body: '' });
+    const fetcher = await createFetcher();
+    await expect(fetcher.fetch()).rejects.toMatchObject(outage('status 503'));
+    await expect(fetcher.fetch()).rejects.toMatchObject(outage('status 503'));
+  });
+
+  test('need an operator if the SSO login is missing', async () => {
+    sources['SSO'](fixture);
+    rmSync(join(home, '.aws'), { recursive: true });
+    await expect(find()).rejects.toMatchObject(refusal('aws sso login'));
+  });
+
+  test('come from a command, with their session token and expiry', async () => {
+    const answer = write('an answer', credentialsJson({ Version: 1, SessionToken: 'ST' }));
+    write('config', `[default]\ncredential_process = cat "${answer}"\n`);
+    expect(await find()).toMatchObject({ accessKeyId: 'AK', sessionToken: 'ST', expiresAtMs });
+  });
+
+  test.each([
+    ['echo hunter2; echo log in first >&2; exit 1', outage('status 1: "log in first"')],
+    ['echo hunter2', refusal('its output is not JSON')],
+    ['no-such-command hunter2', refusal('no-such-command')],
+    ['yes hunter2', outage('printed too much')],
+  ])('do not come from `%s`, whose output no error quotes', async (command, expected) => {
+    write('config', `[default]\ncredential_process = ${command}\n`);
+    const error = await find().catch((error) => error);
+    expect(error).toMatchObject(expected);
+    expect(error.message).toMatch(/^(?!.*hunter2).*credential_process of the profile "default"/s);
+    expect(server.asked).toEqual([]);
   });
 
   test('come from a web identity, whose token no error quotes', async () => {
-    write('token', 'a.web.token');
-    server.answers.set('POST /', stsResponse('AssumeRoleWithWebIdentity', 'WEB'));
-    const given = { AWS_WEB_IDENTITY_TOKEN_FILE: join(home, 'token'), AWS_ROLE_ARN: 'arn:r' };
-    expect(await find(given)).toMatchObject({ accessKeyId: 'WEB' });
-    const pasted = { ...given, AWS_WEB_IDENTITY_TOKEN_FILE: 'opensesame' };
+    const { env } = sources['a web identity'](fixture);
+    expect(await find(env)).toMatchObject({ accessKeyId: 'OWN', expiresAtMs });
+    expect(Object.fromEntries(new URLSearchParams(server.asked[0].body))).toMatchObject({
+      Action: 'AssumeRoleWithWebIdentity',
+      RoleArn: 'arn:r',
+      WebIdentityToken: 'a.web.token',
+    });
+    const pasted = { ...env, AWS_WEB_IDENTITY_TOKEN_FILE: 'opensesame' };
     await expect(find(pasted)).rejects.toThrow(/^(?!.*opensesame).*ENOENT/);
+    write('config', `[default]\nrole_arn = r\nweb_identity_token_file = ${home}/token`);
+    expect(await find()).toMatchObject({ accessKeyId: 'OWN' });
+    const body = '<ErrorResponse><Error><Code>ExpiredTokenException</Code></Error></ErrorResponse>';
+    server.answers.set('POST /', { status: 400, body });
+    await expect(find()).rejects.toMatchObject(refusal('ExpiredTokenException'));
   });
 
-  test('come from the container endpoint', async () => {
-    server.answers.set('GET /role', { body: credentialsJson() });
-    const given = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${server.endpoint}/role` };
-    expect(await find(given)).toMatchObject({ accessKeyId: 'AK', sessionToken: 'TO' });
+  test('come from the container endpoint, which receives the authorization token', async () => {
+    const { env, request } = sources["the container's endpoint"](fixture);
+    const given = { ...env, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: write('token', 'first\n') };
+    expect(await find(given)).toMatchObject({ accessKeyId: 'OWN', sessionToken: 'TO' });
+    expect(server.asked[0].headers.authorization).toBe('first');
+    server.faults.set(request, [{ status: 403, body: '' }, { body: 'hunter2' }]);
+    await expect(find(given)).rejects.toMatchObject(refusal('403'));
+    await expect(find(given)).rejects.toThrow(/^(?!.*hunter2).*not JSON/);
   });
 
-  test("never come from the machine's role in place of a missing or failing profile", async () => {
-    server.answers.set('GET /role', { body: credentialsJson() });
-    write('config', '[profile broken]\ncredential_process = false\n[profile plain]\nregion = x\n');
-    const as = (name: string) =>
-      find({ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${server.endpoint}/role`, AWS_PROFILE: name });
-    await expect(as('typo')).rejects.toThrow('"typo" in AWS_PROFILE is not in');
-    await expect(as('broken')).rejects.toThrow('the credential_process of the profile "broken"');
-    expect(await as('plain')).toMatchObject({ accessKeyId: 'AK' });
-  });
-
-  test('come from instance metadata once it responds, unless it is disabled', async () => {
-    await expect(find()).rejects.toThrow('set AWS_ACCESS_KEY_ID');
+  test('come from instance metadata, requested with a session token, unless it is disabled', async () => {
+    write('config', '[profile plain]\nregion = x\n');
+    const disabled = { AWS_EC2_METADATA_DISABLED: 'true' };
+    await expect(find(disabled)).rejects.toMatchObject(refusal('no S3 credentials found'));
     expect(server.asked).toEqual([]);
-    const source = await createSource({ AWS_EC2_METADATA_DISABLED: 'false' });
-    await expect(source.get()).rejects.toThrow('cannot fetch S3 credentials');
-    const roles = '/latest/meta-data/iam/security-credentials/';
-    server.answers.set('PUT /latest/api/token', { body: 't' });
-    server.answers.set(`GET ${roles}`, { body: 'backup\n' });
-    server.answers.set(`GET ${roles}backup`, { body: credentialsJson() });
-    expect(await source.get()).toMatchObject({ accessKeyId: 'AK' });
+    expect(await find({ AWS_PROFILE: 'plain' })).toMatchObject({ accessKeyId: 'MACHINE' });
+    const tokens = server.asked.slice(1).map(({ headers }) => headers['x-aws-ec2-metadata-token']);
+    expect(tokens).toEqual(['a token', 'a token']);
+  });
+
+  test('are temporarily unavailable if the metadata service fails to issue its token', async () => {
+    server.faults.set('PUT /latest/api/token', [{ status: 503, body: '' }]);
+    server.faults.set(`GET ${roles}`, [{ status: 401, body: '' }]);
+    await expect(find()).rejects.toMatchObject(outage('status 401'));
+  });
+
+  test("come from a profile once it exists, and never from the machine's role after that", async () => {
+    server.faults.set(`GET ${roles}`, [{ status: 404, body: '' }]);
+    const fetcher = await createFetcher();
+    await expect(fetcher.fetch()).rejects.toMatchObject(refusal('no S3 credentials found'));
+    for (const [text, accessKeyId] of [
+      [`[default]\n${own}`, 'OWN'],
+      ['', 'OWN'],
+      [`[default]\n${keyLines('NEW')}`, 'NEW'],
+    ]) {
+      write('credentials', text);
+      expect(await fetcher.fetch()).toMatchObject({ accessKeyId });
+    }
+  });
+});
+
+describe("the machine's role does not replace", () => {
+  const expectRefusal = async (env: object, message: string) => {
+    await expect(find(env)).rejects.toMatchObject(refusal(message));
+    expect(server.asked).toEqual([]);
+  };
+
+  test.each([
+    [{ AWS_ACCESS_KEY_ID: 'AK' }, 'AWS_SECRET_ACCESS_KEY is missing'],
+    [{ AWS_SECRET_ACCESS_KEY: 'SK' }, 'AWS_ACCESS_KEY_ID is missing'],
+    [{ ...environmentKeys, AWS_SESSION_TOKEN: 'a\nb' }, 'invalid character'],
+    [{ AWS_WEB_IDENTITY_TOKEN_FILE: '/token' }, 'AWS_ROLE_ARN is missing'],
+    [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'role' }, 'must be a URL'],
+    [{ AWS_PROFILE: 'typo' }, 'the profile "typo": it is not in'],
+    [{ AWS_PROFILE: 'constructor' }, 'the profile "constructor": it is not in'],
+  ])('the variables %j', expectRefusal);
+
+  test.each([
+    ['aws_access_key_id = AK\naws_secret_key = SK', 'aws_secret_access_key is missing'],
+    ['aws_access_key_id = AK\naws_secret_access_key =', 'aws_secret_access_key is missing'],
+    ['access_key = AK\nsecret_key = SK', 'it has "access_key"'],
+    ['credentials_process = x', 'it has "credentials_process"'],
+    ['source_profile = base', 'it has "source_profile"'],
+    ['sso_session = typo', 'sso_session "typo" does not exist'],
+    ['role_arn = r', 'no source_profile or credential_source'],
+    [`role_arn = r\n${own}`, 'no source_profile or credential_source'],
+    ['role_arn = r\nsource_profile = typo', '"default": its source_profile "typo" does not exist'],
+    ['role_arn = r\nsource_profile = b\n[profile b]\nregion = x', '"b" has no credentials'],
+    [
+      'role_arn = r\nsource_profile = b\n[profile b]\nrole_arn = x\nsource_profile = default',
+      'loop: default, b, default',
+    ],
+    [
+      'role_arn = r\nsource_profile = b\ncredential_source = Environment',
+      'both source_profile and',
+    ],
+    ['role_arn = r\ncredential_source = Ec2', 'use Environment, EcsContainer or'],
+    ['role_arn = r\ncredential_source = Environment', 'AWS_ACCESS_KEY_ID is not set'],
+    ['role_arn = r\ncredential_source = EcsContainer', 'RELATIVE_URI is not set'],
+    [`role_arn = r\n${own}mfa_serial = x`, 'needs an MFA code'],
+  ])('the profile %j', async (text, message) => {
+    write('config', `[default]\n${text}`);
+    await expectRefusal({}, message);
+  });
+
+  test('a file that cannot be read', async () => {
+    write('credentials', Buffer.from(`\ufeff[default]\n${own}`, 'utf16le'));
+    await expectRefusal({}, '~/credentials (it is not in UTF-8)');
+    mkdirSync(join(home, 'config'));
+    await expectRefusal({}, '~/config (EISDIR)');
   });
 });
 
 describe('a profile with a role', () => {
-  beforeEach(() =>
-    write('config', `[default]\nrole_arn = r\nsource_profile = base\n[profile base]\n${keys}`),
-  );
-
-  test('assumes it once, and once more for all callers whom the store rejects', async () => {
+  const base = `[profile base]\n${keyLines('BASE')}`;
+  const writeRole = (text: string) => write('config', `[default]\nrole_arn = r\n${text}`);
+  beforeEach(() => {
+    writeRole(`source_profile = base\n${base}`);
     server.answers.set('POST /', stsResponse('AssumeRole', 'ROLE'));
-    const source = await createSource();
-    const [first] = await Promise.all([source.get(), source.get()]);
-    expect(first).toMatchObject({ accessKeyId: 'ROLE', sessionToken: 'TO' });
-    await source.get();
-    expect(server.asked).toHaveLength(1);
-    expect(server.asked[0].headers.authorization).toMatch(/=OWN\/\d+\/eu-west-3\/sts\//);
-    await Promise.all([source.renewAfterRejection(first), source.renewAfterRejection(first)]);
-    expect(server.asked).toHaveLength(2);
+  });
+  /** Returns the signing key and the role of each call to STS. */
+  const calls = () =>
+    server.asked
+      .filter(({ method }) => method === 'POST')
+      .map(({ headers, body }) => {
+        const key = /Credential=(\w+)\/\d+\/eu-west-3\/sts\//.exec(headers.authorization)?.[1];
+        return `${key} ${new URLSearchParams(body).get('RoleArn')}`;
+      });
+
+  test.each([
+    ['itself as the source', `${own}source_profile = default\n`, ['OWN r']],
+    ['a source profile, despite its own keys', `${own}source_profile = base\n${base}`, ['BASE r']],
+    [
+      'the keys of a source that has a role too',
+      `source_profile = base\n${base}role_arn = x\n`,
+      ['BASE r'],
+    ],
+    [
+      'a chain',
+      `source_profile = mid\n[profile mid]\nrole_arn = m\nsource_profile = base\n${base}`,
+      ['BASE m', 'ROLE r'],
+    ],
+    ["the instance's role", 'credential_source = Ec2InstanceMetadata', ['MACHINE r']],
+  ])('assumes it with %s', async (_, text, expected) => {
+    writeRole(text);
+    expect(await find()).toMatchObject({ accessKeyId: 'ROLE', sessionToken: 'TO', expiresAtMs });
+    expect(calls()).toEqual(expected);
+  });
+
+  test('is ignored if the environment has keys, unless it names them as its source', async () => {
+    expect(await find(environmentKeys)).toMatchObject({ accessKeyId: 'ENV' });
+    writeRole('credential_source = Environment');
+    expect(await find(environmentKeys)).toMatchObject({ accessKeyId: 'ROLE' });
+    expect(calls()).toEqual(['ENV r']);
+  });
+
+  test('passes its options to STS', async () => {
+    writeRole(
+      `${own}source_profile = default\nexternal_id = a&b\nduration_seconds = 900\nrole_session_name = me`,
+    );
+    await find();
+    expect(Object.fromEntries(new URLSearchParams(server.asked[0].body))).toMatchObject({
+      Action: 'AssumeRole',
+      ExternalId: 'a&b',
+      DurationSeconds: '900',
+      RoleSessionName: 'me',
+    });
+  });
+
+  test('does not contact a disabled metadata service, nor any for the defaults of the SDK', async () => {
+    await find({ AWS_DEFAULTS_MODE: 'auto' });
+    writeRole('credential_source = Ec2InstanceMetadata');
+    await expect(find({ AWS_EC2_METADATA_DISABLED: 'true' })).rejects.toThrow('METADATA_DISABLED');
+    expect(server.asked.map(({ path }) => path)).toEqual(['/']);
+  });
+
+  const stsError = (status: number, name: string) => ({
+    status,
+    body: `<ErrorResponse><Error><Code>${name}</Code></Error></ErrorResponse>`,
+  });
+
+  test("signs with the time of STS if this machine's clock is wrong", async () => {
+    const headers = { date: 'Fri, 01 Jan 2094 00:00:00 GMT' };
+    server.faults.set('POST /', [{ ...stsError(403, 'SignatureDoesNotMatch'), headers }]);
+    await find();
+    expect(server.asked[1].headers['x-amz-date']).toMatch(/^209[34]/);
   });
 
   test.each([
-    [403, 'AccessDenied', 'ERR_STORE_REFUSED'],
-    [400, 'Throttling', 'ERR_STORE_UNREACHABLE'],
-    [500, 'InternalFailure', 'ERR_STORE_UNREACHABLE'],
-  ])('fails if STS responds with %i %s', async (status, name, code) => {
-    const body = `<ErrorResponse><Error><Code>${name}</Code></Error></ErrorResponse>`;
-    server.answers.set('POST /', { status, body });
-    await expect(find()).rejects.toMatchObject({ code, message: expect.stringContaining(name) });
+    [403, 'AccessDenied', refusal('AccessDenied')],
+    [400, 'Throttling', outage('Throttling')],
+    [500, 'InternalFailure', outage('status 500')],
+  ])('fails if STS responds with %i %s', async (status, name, expected) => {
+    server.answers.set('POST /', stsError(status, name));
+    await expect(find()).rejects.toMatchObject(expected);
   });
 
-  test('fails transiently if STS is unreachable', async () => {
+  test('fails temporarily if STS is unreachable', async () => {
     const address = await findFreeAddress();
-    await expect(find({ AWS_ENDPOINT_URL_STS: `http://${address}` })).rejects.toMatchObject({
-      code: 'ERR_STORE_UNREACHABLE',
+    await expect(find({ AWS_ENDPOINT_URL_STS: `http://${address}` })).rejects.toMatchObject(
+      outage(address),
+    );
+  });
+});
+
+describe('the cache of credentials', () => {
+  const hourMs = 3_600_000;
+  function createCache(lifetimeMs: number) {
+    const state = { nowMs: 0, count: 0, isFailing: false };
+    const now = vi.spyOn(Date, 'now').mockImplementation(() => state.nowMs);
+    onTestFinished(() => now.mockRestore());
+    const cache = new CredentialCache(async () => {
+      const accessKeyId = `AK${++state.count}`;
+      if (state.isFailing) throw new Error('away');
+      const rest = { secretAccessKey: 'S', sessionToken: '', source: 'x' };
+      return { accessKeyId, expiresAtMs: state.nowMs + lifetimeMs, ...rest };
     });
+    /** Also lets a renewal in the background finish. */
+    const getAt = async (nowMs: number) => {
+      state.nowMs = nowMs;
+      const { accessKeyId } = await cache.get();
+      await new Promise(setImmediate);
+      return accessKeyId;
+    };
+    return { cache, state, getAt };
+  }
+
+  test('fetches once, and once more for all callers whom the store rejects', async () => {
+    const { cache, state } = createCache(hourMs);
+    const [first] = await Promise.all([cache.get(), cache.get()]);
+    const renew = () => cache.renewAfterRejection(first);
+    expect([...(await Promise.all([renew(), renew()])), await renew()]).toEqual([true, true, true]);
+    expect(state.count).toBe(2);
+  });
+
+  test('renews before the expiry, and serves the old credentials until then if that fails', async () => {
+    const { state, getAt } = createCache(hourMs);
+    const dueMs = hourMs - limits.storeRenewMs;
+    await getAt(0);
+    await getAt(dueMs - 1);
+    state.isFailing = true;
+    expect([await getAt(dueMs), await getAt(dueMs + 1), state.count]).toEqual(['AK1', 'AK1', 2]);
+    await expect(getAt(hourMs)).rejects.toThrow('away');
+    state.isFailing = false;
+    expect(await getAt(hourMs)).toBe('AK4');
+    expect([await getAt(hourMs + dueMs), await getAt(hourMs + dueMs)]).toEqual(['AK4', 'AK5']);
+  });
+
+  test('does not fetch for every request if the credentials seem expired', async () => {
+    const { getAt } = createCache(-hourMs);
+    expect([await getAt(0), await getAt(1), await getAt(limits.storeRenewRetryMs)]).toEqual([
+      'AK1',
+      'AK1',
+      'AK2',
+    ]);
   });
 });
 
 describe('the S3 endpoint', () => {
   const url = async (name: string, more = {}) => {
-    use(more);
+    use({ AWS_ENDPOINT_URL: '', ...more });
     const bucket = resolveBucket(name, process.env, await readProfile());
     return objectUrl(bucket, bucket.region, `${bucket.prefix}a=b`).href;
   };

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
 import { createFetch } from '../../../src/io/object-store/connection.ts';
-import { CredentialSource } from '../../../src/io/object-store/credentials.ts';
+import { CredentialFetcher } from '../../../src/io/object-store/credentials/fetcher.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
 import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
 import { describeStore, listNames } from '../../contracts/store.contract.ts';
@@ -49,8 +49,8 @@ describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
       AWS_ACCESS_KEY_ID: '',
       AWS_SECRET_ACCESS_KEY: '',
     });
-    const source = new CredentialSource('us-east-1', await createFetch({}, {}));
-    expect((await source.get()).sessionToken).not.toBe('');
+    const fetcher = new CredentialFetcher('us-east-1', await createFetch({}, {}), 60_000);
+    expect((await fetcher.fetch()).sessionToken).not.toBe('');
     await verifyStore(await openStore('s3://backups/role'));
   });
 

@@ -137,7 +137,7 @@ describe('S3', () => {
     await store.create('a', utf8('x'));
     server.accessKeys = ['AKNEW'];
     expect((await expectFailure(store.create('b', utf8('x')))).message).toContain(
-      'CREDENTIALS_PROFILE',
+      'from the profile "default"',
     );
     write('AKNEW');
     await store.create('b', utf8('x'));
@@ -165,7 +165,7 @@ describe('S3', () => {
     [{ status: 404, code: 'NoSuchBucket' }, /create it/],
     [{ status: 403, code: 'InvalidObjectState' }, /"some\/where\/a" in .* cold storage/],
     [{ status: 403, code: 'QuotaExceeded' }, /store is full/],
-    [{ status: 400, code: 'ExpiredToken' }, /expired: .* \(from CREDENTIALS_ENV_VARS/],
+    [{ status: 400, code: 'ExpiredToken' }, /expired: .* \(from the environment/],
     [{ status: 403, code: 'SignatureDoesNotMatch' }, /secret key/],
     [{ status: 400, code: 'SomeRegion', more: '<Region>example.com/</Region>' }, /SomeRegion/],
     [{ status: 400, code: 'SomethingNew' }, /SomethingNew, "It says SomethingNew"/],

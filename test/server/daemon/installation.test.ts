@@ -73,7 +73,7 @@ test('the check covers every package that the bundle of doozerd can load after t
     'bcryptjs',
     'aws4fetch',
     'undici',
-    '@aws-sdk/credential-provider-node',
+    '@aws-sdk/credential-provider-sso',
     '@smithy/core/config',
     '@smithy/fetch-http-handler',
   ];

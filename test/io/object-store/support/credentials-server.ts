@@ -2,19 +2,26 @@
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-type MockResponse = { readonly status?: number; readonly body: string };
+type MockResponse = {
+  readonly status?: number;
+  readonly headers?: Record<string, string>;
+  readonly body: string;
+};
 
 export type CredentialsServer = {
   readonly endpoint: string;
   readonly asked: { method: string; path: string; headers: IncomingHttpHeaders; body: string }[];
   /** Responses by method and path, such as `GET /x`. */
   readonly answers: Map<string, MockResponse>;
+  /** Responses that replace the next ones. `stall` sends none. */
+  readonly faults: Map<string, (MockResponse | 'stall')[]>;
   readonly close: () => Promise<void>;
 };
 
 export async function credentialsServer(): Promise<CredentialsServer> {
   const asked: CredentialsServer['asked'] = [];
   const answers: CredentialsServer['answers'] = new Map();
+  const faults: CredentialsServer['faults'] = new Map();
   const http = createServer((request, response) => {
     let body = '';
     request.on('data', (chunk) => {
@@ -23,8 +30,10 @@ export async function credentialsServer(): Promise<CredentialsServer> {
     request.on('end', () => {
       const { method = '', url: path = '', headers } = request;
       asked.push({ method, path, headers, body });
-      const answer = answers.get(`${method} ${path}`) ?? { status: 404, body: '' };
-      response.writeHead(answer.status ?? 200).end(answer.body);
+      const key = `${method} ${path}`;
+      const answer = faults.get(key)?.shift() ?? answers.get(key) ?? { status: 404, body: '' };
+      if (answer !== 'stall')
+        response.writeHead(answer.status ?? 200, answer.headers).end(answer.body);
     });
   });
   await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve));
@@ -32,6 +41,7 @@ export async function credentialsServer(): Promise<CredentialsServer> {
     endpoint: `http://127.0.0.1:${(http.address() as AddressInfo).port}`,
     asked,
     answers,
+    faults,
     close: () =>
       new Promise((resolve) => {
         http.close(() => resolve());
