@@ -30,6 +30,8 @@ export const backupLimits = {
   storePageNames: 1000,
   /** Concurrent object deletions. */
   storeDeletesMax: 16,
+  /** How often a standby copier verifies that it may write to a bucket, while it may. */
+  storeWriteCheckMs: 3_600_000,
   /** An idle connection is closed after this long, so that none outlasts an attempt that times out. */
   storeIdleConnectionMs: 4000,
   /** The timeout for fetching credentials, and that for a `credential_process` on a terminal. */

@@ -50,6 +50,11 @@ export type ObjectStore = {
   readonly listTopDirectories: () => Promise<readonly string[]>;
   /** Removes objects. Missing objects are ignored. */
   readonly remove: (names: readonly string[]) => Promise<void>;
+  /**
+   * Verifies that this process may create objects in `directory`, without storing one. Absent if
+   * the store has no permissions.
+   */
+  readonly checkWritable?: (directory: string) => Promise<void>;
   /** Returns the time on the store's clock in Unix milliseconds. */
   readonly nowMs: () => Promise<number>;
 };

@@ -1,5 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import {
+  access,
+  constants as accessModes,
   type FileHandle,
   link,
   mkdir,
@@ -24,6 +26,13 @@ import {
 import { inheritOwner, readHandleFully } from '../directories/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
 import { isObjectName } from './names.ts';
+import {
+  describeSharing,
+  makeGroupDirectory,
+  readSharingGroup,
+  type SharingGroup,
+  shareWithGroup,
+} from './sharing.ts';
 import { callTimeoutMs, storeRefusedError, storeUnreachableError } from './store-errors.ts';
 
 const tempPrefix = '.draft-';
@@ -207,6 +216,16 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
+  checkWritable(directory: string): Promise<void> {
+    return this.#runWithLimitAndTimeout(0, async () => {
+      let path = this.#toFilePath(directory);
+      while (path !== this.#root && (await nullIfMissing(stat(path))) === null)
+        path = dirname(path);
+      // Pruning may have removed the directory meanwhile.
+      await nullIfMissing(access(path, accessModes.R_OK | accessModes.W_OK | accessModes.X_OK));
+    });
+  }
+
   #toFilePath(name: string): string {
     assert(isObjectName(name), `"${name}" must be a valid object name`);
     return join(this.#root, name);
@@ -222,16 +241,17 @@ export class DirectoryStore implements ObjectStore {
     // Only markers are in the root. They hold no secret, and nodes must be able to read one that an
     // operator wrote as another user.
     const mode = directory === this.#root ? 0o644 : null;
+    const group = await readSharingGroup(this.#root);
     for (let tries = 1; ; tries++) {
       const tempPath = join(directory, tempPrefix + randomUUID());
       try {
-        await writeDurably(tempPath, bytes, mode);
+        await writeDurably(tempPath, bytes, mode, group);
         await put(tempPath, path);
         break;
       } catch (error) {
         // The directory does not exist yet, or another process removed it because it was empty.
         if (getFileErrorCode(error) !== 'ENOENT' || tries === 5) throw error;
-        await this.#makeDirectories(dirname(name));
+        await this.#makeDirectories(dirname(name), group);
       } finally {
         await rm(tempPath, { force: true }).catch(() => {});
       }
@@ -241,16 +261,16 @@ export class DirectoryStore implements ObjectStore {
     await syncDirectory(this.#root);
   }
 
-  async #makeDirectories(directory: string): Promise<void> {
+  async #makeDirectories(directory: string, group: SharingGroup | null): Promise<void> {
     if (directory === '.') return;
     let path = this.#root;
     for (const part of directory.split('/')) {
       path = join(path, part);
       try {
-        await mkdir(path, 0o700);
-        await inheritOwner(path);
+        if (group === null) await makePrivateDirectory(path);
+        else await makeSharedDirectory(path, group);
       } catch (error) {
-        if (getFileErrorCode(error) !== 'EEXIST') throw error;
+        if (!['EEXIST', 'ENOTEMPTY'].includes(getFileErrorCode(error))) throw error;
       }
     }
   }
@@ -346,11 +366,35 @@ async function readAll(
   });
 }
 
-async function writeDurably(path: string, bytes: Uint8Array, mode: number | null): Promise<void> {
+async function makePrivateDirectory(path: string): Promise<void> {
+  await mkdir(path, 0o700);
+  await inheritOwner(path);
+}
+
+/** The directory appears with its final mode, so that a crash cannot lock the group out of it. */
+async function makeSharedDirectory(path: string, group: SharingGroup): Promise<void> {
+  if ((await nullIfMissing(stat(path))) !== null) return;
+  const tempPath = join(dirname(path), tempPrefix + randomUUID());
+  try {
+    await makeGroupDirectory(tempPath, group);
+    await rename(tempPath, path);
+  } finally {
+    await rmdir(tempPath).catch(() => {});
+  }
+}
+
+/** `mode` applies only in a private store. */
+async function writeDurably(
+  path: string,
+  bytes: Uint8Array,
+  mode: number | null,
+  group: SharingGroup | null,
+): Promise<void> {
   const file = await open(path, 'wx', 0o600);
   await withFile(file, async () => {
     await inheritOwner(path);
-    if (mode !== null) await file.chmod(mode).catch(() => {});
+    if (group !== null) await shareWithGroup(path, group);
+    else if (mode !== null) await file.chmod(mode).catch(() => {});
     await file.writeFile(bytes);
     await file.sync();
   });
@@ -371,7 +415,7 @@ async function syncDirectory(path: string): Promise<void> {
 async function removeStaleTempFile(path: string): Promise<void> {
   const found = await nullIfMissing(stat(path));
   if (found !== null && found.mtimeMs < Date.now() - limits.storePartialFileAgeMs)
-    await rm(path, { force: true }).catch(() => {});
+    await (found.isDirectory() ? rmdir(path) : unlink(path)).catch(() => {});
 }
 
 /** Converts a file system error to a store error that tells the operator what to do. */
@@ -386,7 +430,7 @@ export function toDirectoryError(root: string, cause: unknown): unknown {
     case 'EACCES':
     case 'EPERM':
       return storeRefusedError(
-        `${subject} is not accessible to this user: change its owner or mode`,
+        `${subject} is not accessible to this user: change its owner, or share it with a group of all its users: ${describeSharing(root)}`,
         cause,
       );
     case 'EROFS':

@@ -3,15 +3,19 @@ import { join } from 'node:path';
 import { describeOtherOwner, findOtherOwner } from '../directories/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
 import { DirectoryStore } from './directory-store.ts';
+import { readSharingGroup } from './sharing.ts';
 import { storeRefusedError } from './store-errors.ts';
 
 /**
- * Verifies that the nodes will own what a command writes below `prefix` in a directory store.
+ * Verifies that the nodes can use what a command writes below `prefix` in a directory store.
  *
  * @throws ERR_STORE_REFUSED naming the user that must run the command.
  */
 export async function requireStoreOwner(store: ObjectStore, prefix: string): Promise<void> {
   if (!(store instanceof DirectoryStore)) return;
+  // The group gets the new files, whoever owns them. A user outside it cannot write at all.
+  const group = await readSharingGroup(store.name).catch(() => null);
+  if (group?.mode === 0o070) return;
   const directory = join(store.name, prefix);
   const uid = await findOtherOwner(directory);
   if (uid !== null)

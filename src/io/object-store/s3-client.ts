@@ -228,7 +228,7 @@ export class S3Client {
       .update(body ?? '')
       .digest('hex');
     if (body !== undefined)
-      headers['content-md5'] = createHash('md5').update(body).digest('base64');
+      headers['content-md5'] ??= createHash('md5').update(body).digest('base64');
     // Each day and each renewal of the credentials add a key.
     if (this.#signingKeys.size > 1) this.#signingKeys.clear();
     const signed = await new AwsV4Signer({

@@ -15,6 +15,7 @@ export class S3Store implements ObjectStore {
   readonly #keysPerPage: number;
   /** True once the server has rejected a conditional write as not implemented. */
   #lacksConditions = false;
+  #writeCheckDueAtMs = 0;
 
   constructor(bucket: Bucket, client: S3Client, keysPerPage: number) {
     this.name = formatBucketUrl(bucket);
@@ -64,6 +65,29 @@ export class S3Store implements ObjectStore {
     // A request that is still in flight may be executed later.
     const message = `Cannot determine whether "${name}" was claimed: ${cause.message}`;
     throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause });
+  }
+
+  /** Sends an upload with a wrong checksum, which a server rejects after it has checked the permissions. */
+  async checkWritable(directory: string): Promise<void> {
+    // Providers charge most for uploads, and permissions rarely differ between directories.
+    if (performance.now() < this.#writeCheckDueAtMs) return;
+    const name = `${directory}/probe`;
+    // Servers differ in their codes for the checksum, so only a denial counts.
+    const response = await this.#client
+      .request({
+        method: 'PUT',
+        key: this.#prefix + name,
+        body: new Uint8Array(1),
+        headers: { 'content-md5': new Uint8Array(16).toBase64() },
+        expectedErrorCodes: ['AccessDenied', 'BadDigest'],
+      })
+      .catch(() => null);
+    if (response?.code === 'AccessDenied')
+      throw storeRefusedError(
+        `Cannot write to ${this.name}: access denied; grant s3:PutObject to the credentials of this machine`,
+      );
+    if (response?.code === '') await this.remove([name]).catch(() => {});
+    this.#writeCheckDueAtMs = performance.now() + limits.storeWriteCheckMs;
   }
 
   async read(

@@ -1,6 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { getDefaultRoleAssumer } from '@aws-sdk/nested-clients/sts';
+import { FetchHttpHandler } from '@smithy/fetch-http-handler';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
 import { createFetch } from '../../../src/io/object-store/connection.ts';
@@ -52,6 +54,25 @@ describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
     const fetcher = new CredentialFetcher('us-east-1', await createFetch({}, {}), 60_000);
     expect((await fetcher.fetch()).sessionToken).not.toBe('');
     await verifyStore(await openStore('s3://backups/role'));
+  });
+
+  test('tells credentials that may write from those that may not, without storing an object', async () => {
+    const store = await open();
+    await store.checkWritable('a');
+    expect(await listNames(store)).toEqual([]);
+    const Statement = [{ Effect: 'Allow', Action: ['s3:GetObject'], Resource: ['arn:aws:s3:::*'] }];
+    const requestHandler = new FetchHttpHandler();
+    const reader = await getDefaultRoleAssumer({ region: 'us-east-1', requestHandler })(minioKeys, {
+      RoleArn: 'arn:aws:iam::1:role/reader',
+      RoleSessionName: 'reader',
+      Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+    });
+    useS3Env(server.endpoint, {
+      AWS_ACCESS_KEY_ID: reader.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: reader.secretAccessKey,
+      AWS_SESSION_TOKEN: reader.sessionToken,
+    });
+    await expect((await openStore(store.name)).checkWritable('a')).rejects.toThrow('s3:PutObject');
   });
 
   test('rejects a wrong secret and a missing bucket', async () => {

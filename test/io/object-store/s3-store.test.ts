@@ -124,6 +124,16 @@ describe('S3', () => {
     expect(Math.abs((await store.nowMs()) - (Date.now() - 7_200_000))).toBeLessThan(60_000);
   });
 
+  test('checks the permission to write without storing an object, and not again soon', async () => {
+    const store = await open();
+    server.fault = () => ({ status: 403, code: 'AccessDenied' });
+    expect((await expectFailure(store.checkWritable('a'))).message).toContain('s3:PutObject');
+    server.fault = () => undefined;
+    await store.checkWritable('a');
+    await store.checkWritable('b');
+    expect([server.asked.length, server.objects.size]).toEqual([2, 0]);
+  });
+
   test('reloads the credentials when the server rejects them', async () => {
     const file = join(mkdtempSync(join(tmpdir(), 'doozer-keys-')), 'credentials');
     const write = (key: string) =>

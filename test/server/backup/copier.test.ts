@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { limits, createPrng as prngOf, utf8 } from '../../../src/base/index.ts';
+import { ClusterError, limits, createPrng as prngOf, utf8 } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
 import {
   initStore,
@@ -146,6 +146,24 @@ test("a follower's copier takes over while no other is active, and then returns 
   expect(follower.reports.at(-1).state).toBe('standby');
   await clock.advance(1000);
   expect((await restored()).lastEntry.index).toBe(cluster.index);
+});
+
+test('a standby reports that it cannot write the store, until it can', async () => {
+  const { fakeCluster: cluster, copier, busy, store } = await createBackupFixture();
+  let isDenied = true;
+  const checkWritable = async () => {
+    if (isDenied) throw new ClusterError('ERR_STORE_REFUSED', 'denied');
+  };
+  const follower = copier(cluster.node({ leads: false }), { store: { ...store, checkWritable } });
+  const onReport = ({ progress }) => progress && follower.one.onPeerProgress(progress);
+  copier(cluster.node(), { address: 'b:1', onReport });
+  await busy(150);
+  const { behindMs, state, trouble } = follower.one.report();
+  expect([state, trouble]).toEqual(['failing', 'denied']);
+  expect(behindMs).toBeGreaterThan(limits.backupBehindMs);
+  isDenied = false;
+  await busy(100);
+  expect(follower.one.report()).toMatchObject({ state: 'standby', trouble: null });
 });
 
 test('a copier that takes over writes nothing to a store that has just been unmounted', async () => {

@@ -85,6 +85,20 @@ describe.runIf(process.geteuid?.() === 0)('the directories of a service', () => 
     }
   });
 
+  test('may be changed by a member of the group that shares the store', async () => {
+    const own = createDirectory('own', colleague, 0o755);
+    // Also loads the commands, whose files the other user may be unable to read.
+    await runOfflineCommand('restore', join(own, 'copy'), '--from', store, '--cluster', 'test');
+    for (const path of listAll(store)) {
+      chownSync(path, service, process.getegid());
+      chmodSync(path, lstatSync(path).isDirectory() ? 0o2770 : 0o660);
+    }
+    expect(await runAs(colleague, 'restore', join(own, 'data'), ...replace())).toMatchObject({
+      status: 0,
+    });
+    expect(listAll(store).filter((path) => (lstatSync(path).mode & 0o067) !== 0o060)).toEqual([]);
+  });
+
   test('are not changed by another user, even one that may write to them', async () => {
     const empty = createDirectory('empty', service, 0o777);
     const own = createDirectory('own', colleague, 0o755);

@@ -15,7 +15,7 @@ export type CopierAction =
   | { readonly kind: 'checkStore'; readonly readsMarker: boolean }
   | { readonly kind: 'register' | 'verifyEnd'; readonly response: NodeResponse }
   | { readonly kind: 'checkFork'; readonly response: NodeResponse; readonly fork: Fork }
-  | { readonly kind: 'probePeer'; readonly peer: Peer }
+  | { readonly kind: 'probePeer'; readonly response: NodeResponse; readonly peer: Peer }
   | {
       readonly kind: 'upload' | 'uploadSnapshot' | 'pollContinuation';
       readonly response: NodeResponse;
@@ -36,7 +36,7 @@ export function decide(state: CopierState, nowMs: number): CopierAction {
   const fork = state.fork ?? state.peerFork;
   if (fork !== null) return { kind: 'checkFork', response, fork };
   const peer = state.leads ? undefined : findPeerToProbe(state.peers, nowMs);
-  if (peer !== undefined) return { kind: 'probePeer', peer };
+  if (peer !== undefined) return { kind: 'probePeer', response, peer };
   const isNeeded = mustCopy(state, nowMs);
   if (!state.isActive) return { kind: isNeeded ? 'takeOver' : 'standBy' };
   if (end === null) return { kind: 'verifyEnd', response };

@@ -13,7 +13,7 @@ import { ForkError, LogComparer } from '../history/fork.ts';
 import { enterEpoch } from '../history/grants.ts';
 import { storeIncrement } from '../increment.ts';
 import { checkStore, type StoreMarker } from '../marker.ts';
-import { chunkName, continuationName } from '../names.ts';
+import { chunkName, continuationName, continuationsPrefix, logPrefix } from '../names.ts';
 import type { NodeResponse, NodeView } from '../node-view.ts';
 import { dateAfter } from '../store-clock.ts';
 import {
@@ -87,6 +87,7 @@ async function dispatch(context: ActionContext, action: CopierAction): Promise<C
     }
     case 'probePeer': {
       const isFound = await exists(context, action.peer.lastObject);
+      if (isFound) await checkCanTakeOver(context, action.response.lineage);
       return { kind: 'peerProbed', address: action.peer.address, isFound };
     }
     case 'pollContinuation': {
@@ -109,6 +110,12 @@ export function ignoreClusterError(error: unknown): null {
 
 const exists = async ({ store }: ActionContext, name: string | null): Promise<boolean> =>
   name === null || (await store.read(name, { from: 0, bytes: 1 })) !== null;
+
+/** A standby writes nothing, so it would otherwise find that it cannot only when it is needed. */
+async function checkCanTakeOver({ store }: ActionContext, lineage: Lineage): Promise<void> {
+  for (const toPrefix of [logPrefix, continuationsPrefix])
+    await store.checkWritable?.(toPrefix(lineage));
+}
 
 async function register(context: ActionContext, response: NodeResponse): Promise<CopierEvent> {
   const { address, clock, node, signal, state } = context;
