@@ -19,8 +19,6 @@ export type EtcdScenario = {
   readonly isLimitHidden?: boolean;
 };
 
-/** The heap that V8 chooses in any container of up to 512 MiB. It does not see `ulimit -d`. */
-const containerHeap = 'NODE_OPTIONS=--max-old-space-size=256 --max-semi-space-size=1';
 const members = [0, 1, 2];
 const writers = 8;
 const putsPerTransaction = 100;
@@ -30,7 +28,8 @@ const allKeys = { key: '/registry/', rangeEnd: '/registry0' };
 /** Returns the command prefix that gives a node the memory of a container. */
 export const limitToPod = (limitMib: number): string[] => [
   'env',
-  containerHeap,
+  // The heap that V8 chooses in a container of 256 or 512 MiB. It does not see `ulimit -d`.
+  `NODE_OPTIONS=--max-old-space-size=256 --max-semi-space-size=${limitMib / 128}`,
   ...limitMemory(limitMib),
 ];
 

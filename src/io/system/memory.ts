@@ -6,6 +6,9 @@ import type { MemoryLimits } from '../../base/index.ts';
 import { readCgroupMemoryBytes } from './cgroup.ts';
 
 const mib = 1024 * 1024;
+/** How V8 sizes a semi-space on Node 26, unless an option does. */
+const memoryPerSemiSpace = 128;
+const semiSpaceBytesMax = 32 * mib;
 
 /**
  * Returns the memory limits of this process: V8's heap limit, and the lowest of the machine,
@@ -15,7 +18,7 @@ export function memoryLimits(root = ''): MemoryLimits {
   const read = (path: string): string => readIfPossible(root + path);
   const options = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ');
   return {
-    heapBytes: oldSpaceBytes(options, getHeapStatistics().heap_size_limit),
+    heapBytes: oldSpaceBytes(options, getHeapStatistics().heap_size_limit, memoryKnownToV8Bytes()),
     processBytes: Math.min(
       memoryKnownToV8Bytes(),
       readCgroupMemoryBytes(read),
@@ -32,18 +35,26 @@ export function memoryKnownToV8Bytes(): number {
 
 /**
  * Returns the size limit of V8's old generation. V8 reports only the sum of the old and young
- * generations, and the young one cannot hold long-lived data. By default the young one is at most a
- * sixteenth of the sum, but it does not shrink when the old one has an explicit limit.
+ * generations, and the young one cannot hold long-lived data. The young one does not shrink with the
+ * old one, so subtracting it works however the old one was limited, even in a configuration file.
  */
-export function oldSpaceBytes(options: string, heapLimit: number): number {
+export function oldSpaceBytes(options: string, heapLimit: number, memoryBytes: number): number {
   const given = (name: string): number => {
-    const pattern = new RegExp(`--max[-_]${name}[-_]space[-_]size="?([0-9]+)`, 'g');
-    return Number([...options.matchAll(pattern)].at(-1)?.[1] ?? 0) * mib;
+    const pattern = new RegExp(`--max-${name}-size="?([0-9]+)`, 'g');
+    return Number([...options.replaceAll('_', '-').matchAll(pattern)].at(-1)?.[1] ?? 0) * mib;
   };
-  const old = given('old') || (resourceLimits.maxOldGenerationSizeMb ?? 0) * mib;
-  if (old > 0) return Math.min(old, heapLimit);
-  const young = 3 * given('semi') || Math.min(192 * mib, heapLimit / 16);
-  return heapLimit - young;
+  const semiSpace =
+    given('semi-space') ||
+    ((resourceLimits.maxYoungGenerationSizeMb ?? 0) * mib) / 3 ||
+    Math.min(memoryBytes / memoryPerSemiSpace, semiSpaceBytesMax);
+  // V8 rounds a semi-space up to a power of two, and its limit counts three of them.
+  const young = 3 * 2 ** Math.ceil(Math.log2(semiSpace));
+  const old = given('old-space');
+  // The percentage takes precedence.
+  if (old > 0 && !/old.space.size.percentage/.test(options)) return Math.min(old, heapLimit);
+  // With this flag alone, V8 divides the sum itself, and gives up to a fifth to the young generation.
+  const isDivided = given('heap') > 0 && given('semi-space') === 0;
+  return heapLimit - (isDivided || young >= heapLimit ? heapLimit / 5 : young);
 }
 
 /** `ulimit -d` and `-v` also count reserved pages, such as thread stacks, which hold no data. */
