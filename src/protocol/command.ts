@@ -87,7 +87,7 @@ function putAscii(to: Writer, value: string): void {
 }
 
 /*
- * Bodies are copied, because they stay in the tree long after the entry and must not keep a large
+ * Large bodies are copied, because they stay in the tree long after the entry and must not keep a large
  * frame alive. The exception is a body that nearly fills its buffer (`retainValue`).
  */
 

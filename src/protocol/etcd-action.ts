@@ -6,7 +6,6 @@ import {
   type EtcdOperation,
   type EtcdPut,
   type EtcdTxn,
-  isShortValue,
   permissionTypes,
 } from '../core/tree/index.ts';
 import {
@@ -44,11 +43,8 @@ const value: BinaryCodec<Uint8Array> = {
   write: (to, bytes) => to.bytesWithU32Length(bytes),
   read(from) {
     const { bytes } = from;
-    const length = from.u32();
-    const at = from.skip(length);
-    return isShortValue(length)
-      ? new Uint8Array(bytes.buffer, bytes.byteOffset + at, length)
-      : retainValue(bytes, at, from.offset);
+    const at = from.skip(from.u32());
+    return retainValue(bytes, at, from.offset);
   },
 };
 

@@ -168,7 +168,7 @@ export class Reader {
     return this.take(this.remainingBytes);
   }
 
-  /** Returns the remaining bytes of a command, copied unless they nearly fill its buffer. */
+  /** Returns the remaining bytes of a command, as `retainValue` does. */
   restForRetention(): Uint8Array {
     const from = this.#advance(this.remainingBytes);
     return retainValue(this.bytes, from, this.#offset);

@@ -25,12 +25,12 @@ const found: Command = {
 };
 
 describe('commands', () => {
-  test('copies the body, so that a file does not retain its frame', () => {
-    const bytes = encodeEnvelope(envelopeOf(set));
+  test('copies a large body, so that a file does not retain its frame', () => {
+    const bytes = encodeEnvelope(envelopeOf({ ...set, body: new Uint8Array(257) }));
     const { command } = decodeEnvelope(bytes);
     if (command.kind !== 'set') throw new Error('expected a set');
     expect(command.body.buffer).not.toBe(bytes.buffer);
-    expect(command.body.buffer.byteLength).toBeLessThanOrEqual(1024);
+    expect(command.body.buffer.byteLength).toBe(257);
   });
 
   test('round-trips guards of either sign up to 2^53 - 1', () => {

@@ -33,3 +33,9 @@ test("a value shares its command's buffer only if it nearly fills it", () => {
   expect(copied.buffer.byteLength).toBe(3996);
   expect(copied).toEqual(command.slice(4196));
 });
+
+test('a small value is not copied, because the tree copies it', () => {
+  const command = some(8192, 0);
+  expect(retainValue(command, 100, 356).buffer).toBe(command.buffer);
+  expect(retainValue(command, 100, 357).buffer.byteLength).toBe(257);
+});

@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts';
 import { etcdKeyToPath } from '../../core/paths/index.ts';
 import {
   compactKeysVersion,
+  Directories,
   etcdKeyUsage,
   importedRevisionMax,
   largePartBytes,
@@ -48,7 +49,7 @@ export function checkLimits(
     if (value > max && ++problemCount <= listedProblemsMax)
       problems.push(`${describe()} is ${value}, but the limit is ${max}`);
   };
-  const directories = new Set<string>();
+  let directories = Directories.empty();
   let [largeValueBytes, oversizedKeyCount] = [0, 0];
   let keyBytes = 0;
   let fileBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
@@ -64,10 +65,7 @@ export function checkLimits(
     fileBytes += overheadBytes.file + path.length + valueLength;
     keyBytes += etcdKeyUsage(compactKeysVersion, key);
     largeValueBytes += largePartBytes(valueLength);
-    for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
-      if (directories.has(path.slice(0, end))) break;
-      directories.add(path.slice(0, end));
-    }
+    directories = directories.withFile(path);
     onProgress(++count);
   }
   check(snapshot.revision, importedRevisionMax, () => 'the revision');
@@ -80,7 +78,7 @@ export function checkLimits(
     const advice = 'it exceeds limits; change the following in etcd and take another snapshot';
     throw new SnapshotFileError([advice, ...problems].join('\n  '));
   }
-  fileBytes += directories.size * overheadBytes.directory;
+  fileBytes += directories.usageBytes - Directories.empty().usageBytes;
   return {
     totalBytes: fileBytes + keyBytes,
     largeValueBytes,

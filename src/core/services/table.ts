@@ -146,7 +146,7 @@ export class ServiceTable {
 
   /** Adds or updates a file. @returns the service whose endpoints may have changed, or `null`. */
   set(given: ServiceFile): string | null {
-    const file = truncateOversized(given);
+    const file = trimBody(given);
     const path = parsePath(file.path);
     const parsed = path === null ? null : parseServicePath(path);
     if (parsed === null) return null;
@@ -371,11 +371,15 @@ const toListed = (
 const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
   (a.lease === 0) === (b.lease === 0) && sameBytes(a.body, b.body);
 
-/** Truncates an oversized file, keeping just enough for it to be rejected. */
-const truncateOversized = (file: ServiceFile): ServiceFile =>
-  file.body.length > limits.serviceFileBytesMax
-    ? { ...file, body: file.body.slice(0, limits.serviceFileBytesMax + 1) }
-    : file;
+/**
+ * Returns the file with a body that retains no larger buffer. Of an oversized one, it keeps just
+ * enough for it to be rejected.
+ */
+function trimBody(file: ServiceFile): ServiceFile {
+  const length = Math.min(file.body.length, limits.serviceFileBytesMax + 1);
+  if (length === file.body.buffer.byteLength) return file;
+  return { ...file, body: new Uint8Array(file.body.subarray(0, length)) };
+}
 
 const newService = (): ServiceRecord => ({
   instancesById: new Map(),

@@ -49,7 +49,7 @@ import { FileMap } from './storage/file-map.ts';
 import type { FileRecord } from './storage/file-record.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import type { PathMap } from './storage/path-map.ts';
-import { bodyLength, NativeFile, StoredEvent } from './storage/stored.ts';
+import { bodyLength, NativeFile, StoredEvent, toStoredBody } from './storage/stored.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
@@ -195,7 +195,12 @@ export class Draft {
     }
     const path = old instanceof NativeFile ? old.path : at;
     const record = this.#createRecord(old, lease);
-    const file = new NativeFile(path, body, record, mixFileFields(path, body, record));
+    const file = new NativeFile(
+      path,
+      toStoredBody(body),
+      record,
+      mixFileFields(path, body, record),
+    );
     this.#nativeFiles = this.#nativeFiles.with(path, file);
     this.#recordWrite(path, file, file, old ?? null);
   }
@@ -221,7 +226,7 @@ export class Draft {
     const shared = old?.key ?? key;
     const file = isShortValue(body.length)
       ? createShortEtcdFile(shared, body, 0, body.length, record)
-      : new LongEtcdFile(shared, body, record, digest);
+      : new LongEtcdFile(shared, toStoredBody(body), record, digest);
     file.modRevision = imported?.modRevision ?? this.#etcdRevision;
     file.createRevision = (imported ?? old)?.createRevision ?? file.modRevision;
     file.version = imported?.version ?? (old?.version ?? 0) + 1;

@@ -95,7 +95,6 @@ export {
   type EtcdVersion,
   hasUnknownValue,
   isEtcdFile,
-  isShortValue,
   unknownEtcdValue,
 } from './etcd/version.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
@@ -159,6 +158,7 @@ export type {
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
 export { runSteps, type Steps } from './steps.ts';
+export { Directories } from './storage/directories.ts';
 export { FileMap } from './storage/file-map.ts';
 export { isLargeValue, isResidentPath, largePartBytes } from './storage/large-values.ts';
 export type { PathMap } from './storage/path-map.ts';
@@ -170,6 +170,7 @@ export {
   eventBodyBytes,
   eventFiles,
   expandEvent,
+  inlineBodyBytesMax,
   isLoaded,
   readBodies,
   StoredEvent,

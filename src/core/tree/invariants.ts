@@ -9,7 +9,7 @@ import { listSlots } from './slots.ts';
 import { DigestSum, sameDigest, zeroDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
 import { runAllSteps } from './steps.ts';
-import { directoryAt, listNewDirectories } from './storage/directories.ts';
+import { directoryAt, directoryUsage, listNewDirectories } from './storage/directories.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import { bodyLength } from './storage/stored.ts';
 import { fileUsage, leaseUsage } from './usage.ts';
@@ -142,9 +142,15 @@ function checkDirectories({ files, directories }: TreeState): void {
     last = file;
   }
   assert(counts.size === directories.size, 'T3: only the root directory may be empty');
+  let usageBytes = 0;
   for (const [at, count] of counts) {
+    usageBytes += directoryUsage(at.length);
     assert(directories.get(at) === count, "T3: a directory's count must match its children");
   }
+  assert(
+    usageBytes === directories.usageBytes,
+    'usageBytes must equal the sum over all directories',
+  );
 }
 
 function checkSlots({ files, membership, membershipInForce }: TreeState): void {

@@ -50,8 +50,12 @@ export type Session = {
 export const estimateLeaseRetainedBytes: RetainedBytesEstimator<Lease> = (lease) =>
   lease?.session?.replyBytes ?? 0;
 
-/** Each of very many leases has its own map of files, so each map retains only its last few changes. */
-const estimateLeasedFileBytes: RetainedBytesEstimator<true> = () => undoBytesMax / 8;
+/**
+ * Each of very many leases has its own map of files, so each map retains only its last few changes,
+ * and no path that it has lost.
+ */
+const estimateLeasedFileBytes: RetainedBytesEstimator<true> = (was) =>
+  was === undefined ? undoBytesMax / 8 : undoBytesMax;
 
 /** Never written, because all leases without native files share its `PathMap`, which takes a kilobyte. */
 export const noLeasedFiles: FileMap<true> = new FileMap(PathMap.empty<true>());

@@ -36,10 +36,11 @@ function sumDetailBytes(replies: readonly SavedReply[]): number {
 }
 
 /**
- * The shared array may retain this many more acknowledged replies than live ones before it is
- * copied.
+ * The shared array may retain one acknowledged reply for this many live ones, whose estimate covers it.
+ * That reply must have read no values, and have few results.
  */
-const ackedSlack = 64;
+const liveRepliesPerAcked = 4;
+const ackedDetailBytesMax = 4 * resultBytes;
 
 /**
  * An immutable list of replies, sorted by sequence number. Successive versions are ranges of one
@@ -104,7 +105,7 @@ export class SavedReplies {
     if (from === to) return SavedReplies.of([added]);
     const detailBytes =
       this.resultAndErrorBytes + estimateDetailBytes(added.reply) - sumDetailBytes(evicted);
-    const canShareArray = from <= to - from + ackedSlack && evicted.every(hasNoValues);
+    const canShareArray = from * liveRepliesPerAcked <= to - from && evicted.every(isSmall);
     if (canShareArray && at === to && to === this.#sharedArray.length) {
       this.#sharedArray.push(added);
       return new SavedReplies(this.#sharedArray, from, to + 1, detailBytes);
@@ -128,4 +129,5 @@ export class SavedReplies {
   }
 }
 
-const hasNoValues = ({ valueBytes }: SavedReply): boolean => valueBytes === 0;
+const isSmall = ({ reply, valueBytes }: SavedReply): boolean =>
+  valueBytes === 0 && estimateDetailBytes(reply) <= ackedDetailBytesMax;

@@ -4,7 +4,7 @@ import { commonPrefixLength, compileGlob, isBelow, type Path, rootPath } from '.
 import { isEtcdFile } from './etcd/version.ts';
 import { listMatches, type Scan } from './scans.ts';
 import type { View } from './state.ts';
-import { directoryAt, listNewDirectories } from './storage/directories.ts';
+import { directoryAt, directoryUsage, listNewDirectories } from './storage/directories.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import { bodyLength } from './storage/stored.ts';
 import { newestVersion } from './types.ts';
@@ -103,7 +103,7 @@ class UsageTally {
   }
 
   #addDirectory(path: Path): void {
-    this.#getOrAddEntry(path, true).bytes += overheadBytes.directory;
+    this.#getOrAddEntry(path, true).bytes += directoryUsage(path.length);
   }
 
   #getOrAddEntry(path: Path, isDirectory: boolean): UsageEntry {

@@ -14,13 +14,19 @@ import {
   slotsDirectory,
 } from '../paths/index.ts';
 import { addsAuthData } from './auth/types.ts';
-import { type EtcdState, longKeyPart } from './etcd/state.ts';
+import type { EtcdState } from './etcd/state.ts';
 import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
 import { isQuotaFile } from './quotas/files.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
-import { isDeep, listNewDirectories, shallowDepthMax } from './storage/directories.ts';
+import {
+  directoryUsage,
+  isDeep,
+  listNewDirectories,
+  shallowDepthMax,
+  shallowPathBytesMax,
+} from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
 import {
   type Command,
@@ -32,10 +38,9 @@ import {
   type Operation,
 } from './types.ts';
 
-/** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 20. */
+/** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 26. */
 export const overheadBytes = {
   file: 400,
-  directory: 160,
   lease: 1600,
   /** A file's entry in its lease. */
   leasedFile: 200,
@@ -62,22 +67,22 @@ const separateKeyBytes = 160;
 /** A key's path is at least this much longer. */
 const pathExtraBytes = '/etcd='.length;
 
-const sumKeyUsage = (version: number, count: number, bytes: number, longBytes: number): number =>
+const sumKeyUsage = (version: number, count: number, bytes: number): number =>
   version < compactKeysVersion
     ? count * separateKeyBytes + bytes
-    : count * (overheadBytes.etcdKey - overheadBytes.file - pathExtraBytes) + longBytes;
+    : count * (overheadBytes.etcdKey - overheadBytes.file - pathExtraBytes);
 
 /**
  * Returns the difference between the usage of an etcd key and the `fileUsage` of its file. It is
  * usually negative once no member can run a release that needs more memory.
  */
 export const etcdKeyUsage = (behaviourVersion: number, key: string): number =>
-  sumKeyUsage(behaviourVersion, 1, key.length, longKeyPart(key));
+  sumKeyUsage(behaviourVersion, 1, key.length);
 
 const etcdIndexUsage = ({ behaviourVersion, etcd }: TreeState): number =>
   etcd === null
     ? 0
-    : sumKeyUsage(behaviourVersion, etcd.keys.size, etcd.keyBytes, etcd.longKeyBytes) +
+    : sumKeyUsage(behaviourVersion, etcd.keys.size, etcd.keyBytes) +
       etcd.leases.size * overheadBytes.etcdLease;
 
 /**
@@ -85,10 +90,7 @@ const etcdIndexUsage = ({ behaviourVersion, etcd }: TreeState): number =>
  * The etcd history has its own limit, so that a delete always frees quota. Takes constant time.
  */
 export const treeUsage = (state: TreeState): number =>
-  state.fileBytes +
-  state.leaseBytes +
-  state.directories.size * overheadBytes.directory +
-  etcdIndexUsage(state);
+  state.fileBytes + state.leaseBytes + state.directories.usageBytes + etcdIndexUsage(state);
 
 /** Like `treeUsage`, but includes the etcd history. */
 export const stateUsage = (state: TreeState): number =>
@@ -241,11 +243,10 @@ function branchGrowth(state: TreeState, operations: readonly Operation[]): numbe
  * existing paths.
  */
 function newFileBytes(path: string): number {
-  const entries =
-    listNewDirectories(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
-  return (
-    overheadBytes.file + overheadBytes.leasedFile + path.length + entries * overheadBytes.directory
-  );
+  let bytes = overheadBytes.file + overheadBytes.leasedFile + path.length;
+  for (const directory of listNewDirectories(rootPath, path as Path))
+    bytes += directoryUsage(directory.length);
+  return isDeep(path as Path) ? bytes + directoryUsage(path.lastIndexOf('/')) : bytes;
 }
 
 /** Like `newFileBytes`, without building the path. That has at most three characters for each byte. */
@@ -253,8 +254,12 @@ function newKeyBytes(key: string): number {
   let entries = 1;
   for (let at = key.indexOf('/'); at >= 0 && entries < shallowDepthMax + 2; entries++)
     at = key.indexOf('/', at + 1);
-  const { file, leasedFile, directory } = overheadBytes;
+  const parentBytes = 3 * (key.lastIndexOf('/') + 1) + 2 * pathExtraBytes;
+  // At most two of the entries are deep, and may be as long as the parent.
+  const directoryBytes =
+    entries * directoryUsage(Math.min(parentBytes, shallowPathBytesMax)) + 2 * parentBytes;
+  const { file, leasedFile } = overheadBytes;
   return (
-    file + leasedFile + separateKeyBytes + 4 * key.length + 2 * pathExtraBytes + entries * directory
+    file + leasedFile + separateKeyBytes + 4 * key.length + 2 * pathExtraBytes + directoryBytes
   );
 }

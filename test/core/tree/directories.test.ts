@@ -8,7 +8,10 @@ import {
   path,
 } from '../../../src/core/paths/index.ts';
 import { checkTree, createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
-import { shallowDepthMax } from '../../../src/core/tree/storage/directories.ts';
+import {
+  shallowDepthMax,
+  shallowPathBytesMax,
+} from '../../../src/core/tree/storage/directories.ts';
 import { findAncestorFile } from '../../../src/core/tree/storage/namespace.ts';
 import { scale } from '../../support/scale.ts';
 import { Driver } from './driver.ts';
@@ -30,18 +33,23 @@ function namesByDirectory(files) {
   return names;
 }
 
-test('directory counts match the files at any depth, in old states and after a snapshot', async () => {
+test('directory counts match the files at any depth and length, in old states and after a snapshot', async () => {
   const anyPath = fc
     .tuple(
-      fc.constantFrom(0, shallowDepthMax - 2, shallowDepthMax + 1),
+      fc.constantFrom(
+        '',
+        '/a'.repeat(shallowDepthMax - 2),
+        '/a'.repeat(shallowDepthMax + 1),
+        '/b'.padEnd(shallowPathBytesMax - 4, 'b'),
+      ),
       fc.array(fc.constantFrom('a', 'a', 'a', 'a-', 'b'), { minLength: 1, maxLength: 7 }),
     )
-    .map(([depth, names]) => path(`${'/a'.repeat(depth)}/${names.join('/')}`));
+    .map(([top, names]) => path(`${top}/${names.join('/')}`));
   const step = fc.tuple(fc.constantFrom('set', 'set', 'delete', 'undone'), anyPath, fc.nat());
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const driver = new Driver();
-      driver.found({}, {}, 3);
+      driver.found({}, { pathBytesMax: 200 }, 3);
       const states = [];
       for (const [kind, at, pick] of steps) {
         const own = [...driver.state.files.entries()].filter(([file]) => !file.startsWith('/ctl'));

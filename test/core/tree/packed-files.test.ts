@@ -7,11 +7,17 @@ import { comparePaths, path } from '../../../src/core/paths/index.ts';
 import { internAuthor } from '../../../src/core/tree/authors.ts';
 import { ByteWriter } from '../../../src/core/tree/snapshot/bytes.ts';
 import { hashPath } from '../../../src/core/tree/snapshot/hash.ts';
-import { PackedFilesBuilder, packedBytesMax } from '../../../src/core/tree/storage/packed-files.ts';
+import {
+  PackedFilesBuilder,
+  packedBytesMax,
+  packedPathBytesMax,
+} from '../../../src/core/tree/storage/packed-files.ts';
 import { PathMap } from '../../../src/core/tree/storage/path-map.ts';
 import { StoredFile } from '../../../src/core/tree/storage/stored.ts';
 
-const numbered = (i) => path(`/d${i % 7}/n-${i % 3}/${i}`);
+/** A few paths are too long to pack, and in /d5 so many that their blocks are abandoned. */
+const suffixOf = (i) => (i % 101 === 100 || (i % 7 === 5 && i % 2 === 0) ? '-'.repeat(2000) : '');
+const numbered = (i) => path(`/d${i % 7}/n-${i % 3}/${i}${suffixOf(i)}`);
 const inOrder = (count) => Array.from({ length: count }, (_, i) => numbered(i)).sort(comparePaths);
 const authors = [null, internAuthor('deploy', '10.0.0.7'), internAuthor('backup', 'fe80::1')];
 
@@ -22,7 +28,7 @@ function fileOf(n, bytes = n % 97 === 0 ? 70_000 : n % 40) {
 }
 
 function packed(paths) {
-  const builder = new PackedFilesBuilder();
+  const builder = new PackedFilesBuilder(true);
   for (const [n, each] of paths.entries()) {
     const { created, changed, lease, by, wallSeconds, body } = fileOf(n);
     const record = new ByteWriter();
@@ -38,10 +44,11 @@ function packed(paths) {
     record.raw(body);
     const bytes = record.toBytes();
     const path = { bytes, offset: 0, length: each.length };
-    const unpacked = body.length > packedBytesMax ? { path: each, file: fileOf(n) } : null;
+    const isPacked = body.length <= packedBytesMax && each.length <= packedPathBytesMax;
+    const unpacked = isPacked ? null : { path: each, file: fileOf(n) };
     builder.add(path, fileOf(n), bytes.length, unpacked);
   }
-  return builder.finish(true);
+  return builder.finish();
 }
 
 const plain = (file) => {

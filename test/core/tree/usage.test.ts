@@ -31,7 +31,8 @@ const set = (at, length, more = {}) => ({
 });
 
 test('commandGrowth bounds the real growth, and a snapshot restores the same usage', async () => {
-  const paths = fc.constantFrom('/a', '/b/c', '/b/d/e/f', '/g/h');
+  const long = '/l'.padEnd(1000, 'l');
+  const paths = fc.constantFrom('/a', '/b/c', '/b/d/e/f', '/g/h', `${long}/a/b/c`, `${long}/a/d/e`);
   const write = fc.oneof(
     fc
       .tuple(paths, fc.nat(3000), fc.boolean())
@@ -57,6 +58,7 @@ test('commandGrowth bounds the real growth, and a snapshot restores the same usa
       }
       const decoder = createSnapshotDecoder();
       for (const chunk of encodeSnapshot(driver.state)) decoder.push(chunk);
+      expect(decoder.usageBytes()).toBe(treeUsage(driver.state));
       expect(treeUsage(decoder.finish())).toBe(treeUsage(driver.state));
     }),
   );

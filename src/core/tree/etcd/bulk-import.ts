@@ -18,13 +18,12 @@ import type { TreeState } from '../state.ts';
 import type { Directories } from '../storage/directories.ts';
 import { createEtcdFiles, FileMap } from '../storage/file-map.ts';
 import { fileLargePartBytes } from '../storage/large-values.ts';
-import { SlabAllocator } from '../storage/slabs.ts';
-import { StoredEvent } from '../storage/stored.ts';
+import { copyStoredBody, StoredEvent } from '../storage/stored.ts';
 import { type File, largeEtcdRequestsVersion } from '../types.ts';
 import { etcdKeyUsage, overheadBytes } from '../usage.ts';
 import { checkImportedKeys } from './import.ts';
 import { KeyTree } from './key-tree.ts';
-import { type EtcdState, findEtcdLease, longKeyPart, mixKey, restartHistoryAt } from './state.ts';
+import { type EtcdState, findEtcdLease, mixKey, restartHistoryAt } from './state.ts';
 import type { EtcdImportedKey, EtcdReason } from './types.ts';
 import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from './version.ts';
 
@@ -37,7 +36,6 @@ export class EtcdBulkImport {
   readonly #start: TreeState;
   readonly #etcd: EtcdState;
   readonly #values: ValueStore | null;
-  readonly #slabs = new SlabAllocator();
   readonly #files: EtcdFile[] = [];
   readonly #filesDigest: DigestSum;
   readonly #keysDigest: DigestSum;
@@ -51,7 +49,6 @@ export class EtcdBulkImport {
   #largeValueBytes = 0;
   #leaseBytes = 0;
   #keyBytes = 0;
-  #longKeyBytes = 0;
   #keyUsage = 0;
 
   /**
@@ -127,7 +124,6 @@ export class EtcdBulkImport {
         keys,
         digest: this.#keysDigest.sum,
         keyBytes: this.#keyBytes,
-        longKeyBytes: this.#longKeyBytes,
       },
     };
   }
@@ -147,7 +143,6 @@ export class EtcdBulkImport {
     this.#largeValueBytes += fileLargePartBytes(path, value.length);
     if (lease !== noLease) this.#leaseBytes += overheadBytes.leasedFile;
     this.#keyBytes += key.length;
-    this.#longKeyBytes += longKeyPart(key);
     this.#keyUsage += etcdKeyUsage(this.#start.behaviourVersion, key);
   }
 
@@ -159,7 +154,7 @@ export class EtcdBulkImport {
     this.#filesDigest.addDigest(digest);
     if (isShortValue(value.length)) return createShortEtcdFile(key, value, 0, value.length, record);
     if (this.#values?.shouldAdopt(path, value.length) !== true)
-      return new LongEtcdFile(key, this.#slabs.copy(value, 0, value.length), record, digest);
+      return new LongEtcdFile(key, copyStoredBody(value, 0, value.length), record, digest);
     const file = new LongEtcdFile(key, value, record, digest);
     this.#values.adopt(file);
     return file;

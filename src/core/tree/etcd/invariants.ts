@@ -18,9 +18,7 @@ export function checkEtcd(state: TreeState, etcd: EtcdState): void {
     rebuilt = withLease(rebuilt, id, lease);
   }
   assert(
-    sameDigest(rebuilt.digest, etcd.digest) &&
-      rebuilt.keyBytes === etcd.keyBytes &&
-      rebuilt.longKeyBytes === etcd.longKeyBytes,
+    sameDigest(rebuilt.digest, etcd.digest) && rebuilt.keyBytes === etcd.keyBytes,
     'T2: the etcd digest must equal the sum over all keys and leases',
   );
 }

@@ -297,7 +297,12 @@ function remove<T extends Keyed>(node: Node<T>, key: string, compare: Comparer):
   const child = remove(old, key, compare);
   if (child === old) return node;
   const length = node.length - 1;
-  if (child.length > 0) return new Branch(replaced(children, at, child), separatorKeys, length);
+  if (child.length > 0) {
+    // Otherwise the separator would keep the deleted key in memory.
+    const isSeparator = at > 0 && separatorKeys[at - 1] === key;
+    const separators = isSeparator ? separatorKeys.with(at - 1, firstKey(child)) : separatorKeys;
+    return new Branch(replaced(children, at, child), separators, length);
+  }
   return new Branch(
     children.toSpliced(at, 1),
     separatorKeys.toSpliced(Math.max(0, at - 1), 1),

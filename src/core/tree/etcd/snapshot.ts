@@ -17,15 +17,14 @@ import { FileMap } from '../storage/file-map.ts';
 import type { FileRecord } from '../storage/file-record.ts';
 import type { PathMap } from '../storage/path-map.ts';
 import { ShardedMap } from '../storage/sharded-map.ts';
-import { SlabAllocator } from '../storage/slabs.ts';
-import { bodyLength, StoredFile } from '../storage/stored.ts';
+import { bodyLength, copyStoredBody, StoredFile } from '../storage/stored.ts';
 import type { File } from '../types.ts';
 import { EtcdHistory } from './history.ts';
 import { findItem, KeySorter, KeyTree } from './key-tree.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { RecentFiles } from './recent-files.ts';
 import type { EtcdState } from './state.ts';
-import { createEtcdState, etcdLeaseId, longKeyPart, mixKey, withLease } from './state.ts';
+import { createEtcdState, etcdLeaseId, mixKey, withLease } from './state.ts';
 import {
   createShortEtcdFile,
   createTombstone,
@@ -182,7 +181,6 @@ export class EtcdIndexReader {
   readonly #tree: DecodedFiles;
   readonly #format: number;
   readonly #values: DecoderValues | null;
-  readonly #slabs = new SlabAllocator();
   /** Has only the leases. */
   #leaseOnlyState: EtcdState;
   #lastBaseKey = '';
@@ -192,7 +190,6 @@ export class EtcdIndexReader {
   #lastChangeRevision = 1;
   readonly #liveKeysDigest = new DigestSum(zeroDigest);
   #liveKeyBytes = 0;
-  #longKeyBytes = 0;
   /** The keys from before the first change that are still to come, or `null` before their count. */
   #keysBeforeHistoryLeft: number | null = null;
   #liveKeyCount = 0;
@@ -272,7 +269,6 @@ export class EtcdIndexReader {
       keys: KeyTree.fromSorted<EtcdVersion>(etcdFiles),
       digest: addDigests(this.#leaseOnlyState.digest, this.#liveKeysDigest),
       keyBytes: this.#liveKeyBytes,
-      longKeyBytes: this.#longKeyBytes,
       revision,
       compactRevision,
       importId,
@@ -318,7 +314,6 @@ export class EtcdIndexReader {
     if (!isLive) return file;
     this.#liveKeyCount++;
     this.#liveKeyBytes += key.length;
-    this.#longKeyBytes += longKeyPart(key);
     this.#liveKeysDigest.addDigest(mixKey(file));
     return file;
   }
@@ -363,7 +358,10 @@ export class EtcdIndexReader {
       file = createShortEtcdFile(key, bytes, reader.skip(length), reader.offset, noRecord);
     } else {
       const body =
-        reference?.length ?? (isAdopted ? reader.restAsView() : reader.copyRestToSlab(this.#slabs));
+        reference?.length ??
+        (isAdopted
+          ? reader.restAsView()
+          : copyStoredBody(bytes, reader.skip(length), reader.offset));
       file = new LongEtcdFile(key, body, noRecord, zeroDigest);
       if (reference !== null) this.#values?.attach(file, reference);
       else if (isAdopted) this.#values?.adopt(file);

@@ -31,8 +31,6 @@ export type EtcdState = {
   readonly digest: Digest;
   /** The total length of the live keys. */
   readonly keyBytes: number;
-  /** The sum of `longKeyPart` over the live keys. */
-  readonly longKeyBytes: number;
 };
 
 export const createEtcdState = (historyBytesMax: number): EtcdState => ({
@@ -47,11 +45,7 @@ export const createEtcdState = (historyBytesMax: number): EtcdState => ({
   auth: emptyEtcdAuth,
   digest: zeroDigest,
   keyBytes: 0,
-  longKeyBytes: 0,
 });
-
-/** The part of a key that counts twice as memory, because a directory may hold a copy of it. */
-export const longKeyPart = (key: string): number => Math.max(0, key.length - 100);
 
 const scratch = new ByteWriter();
 
@@ -105,7 +99,6 @@ function update(
     auth: etcd.auth,
     digest,
     keyBytes: etcd.keyBytes + added * kv.key.length,
-    longKeyBytes: etcd.longKeyBytes + added * longKeyPart(kv.key),
   };
 }
 

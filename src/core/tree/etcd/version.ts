@@ -9,8 +9,8 @@ import {
 } from '../../../base/index.ts';
 import { etcdKeyToPath, type Path } from '../../paths/index.ts';
 import type { FileRecord } from '../storage/file-record.ts';
-import { SlabAllocator } from '../storage/slabs.ts';
-import { WrittenFile } from '../storage/stored.ts';
+import { copyInlineBody } from '../storage/slabs.ts';
+import { type StoredBody, WrittenFile } from '../storage/stored.ts';
 import type { Author, Digest, File } from '../types.ts';
 
 /** One version of a key. A tombstone has only a key and a `modRevision`; its `version` is 0. */
@@ -33,8 +33,6 @@ export type EtcdVersion = {
 
 /** Its creator sets the etcd fields before anything else sees it; a snapshot has them after the file. */
 export type EtcdFile = ShortEtcdFile | LongEtcdFile;
-
-const bodies = new SlabAllocator();
 
 /** Holds its value as a string, which takes 16 bytes more than the value. A buffer would take 200. */
 class ShortEtcdFile implements EtcdVersion, File {
@@ -75,7 +73,7 @@ class ShortEtcdFile implements EtcdVersion, File {
 
   /** Creates a new copy on each access. */
   get body(): Uint8Array {
-    return bodies.copyLatin1(this.#value);
+    return copyInlineBody(this.#value);
   }
 }
 
@@ -88,7 +86,7 @@ export class LongEtcdFile extends WrittenFile implements EtcdVersion {
   etcdLease = 0n;
   replacedAtPosition = -1;
 
-  constructor(key: string, body: Uint8Array | number, record: FileRecord, digest: Digest) {
+  constructor(key: string, body: StoredBody | number, record: FileRecord, digest: Digest) {
     super(body, record, digest);
     this.key = key;
   }

@@ -6,7 +6,6 @@ import {
   utf8,
   writeLatin1,
 } from '../../../base/index.ts';
-import type { SlabAllocator } from '../storage/slabs.ts';
 
 const asciiOnly = /^[^\x80-\uffff]*$/;
 
@@ -207,11 +206,6 @@ export class ByteReader {
     const { buffer, byteOffset } = this.#bytes;
     const { remainingBytes } = this;
     return new Uint8Array(buffer, byteOffset + this.skip(remainingBytes), remainingBytes);
-  }
-
-  /** Like `rest`, but allocates the copy from `slabs`. */
-  copyRestToSlab(slabs: SlabAllocator): Uint8Array {
-    return slabs.copy(this.#bytes, this.skip(this.remainingBytes), this.#end);
   }
 
   expectRecordEnd(): void {

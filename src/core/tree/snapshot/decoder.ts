@@ -39,9 +39,14 @@ import { createEtcdFiles, FileMap } from '../storage/file-map.ts';
 import { readFileRecord } from '../storage/file-record.ts';
 import { fileLargePartBytes, largePartBytes } from '../storage/large-values.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
-import { packedBytesMax } from '../storage/packed-files.ts';
-import { SlabAllocator } from '../storage/slabs.ts';
-import { isLoaded, NativeFile, StoredEvent, StoredFile } from '../storage/stored.ts';
+import { packedBytesMax, packedPathBytesMax } from '../storage/packed-files.ts';
+import {
+  copyStoredBody,
+  isLoaded,
+  NativeFile,
+  StoredEvent,
+  StoredFile,
+} from '../storage/stored.ts';
 import {
   type Authorship,
   authorsVersion,
@@ -122,7 +127,7 @@ export type SnapshotDecoder = {
    * @throws ERR_DISK_CORRUPT if the snapshot is incomplete or its digest does not match.
    */
   readonly finish: () => TreeState;
-  /** Estimated memory of the files, leases and etcd history decoded so far. */
+  /** Estimated memory of the files, directories, leases and etcd history decoded so far. */
   readonly usageBytes: () => number;
   /** The fields of the state that precede its files; `null` until they have been pushed. */
   readonly header: () => SnapshotHeader['state'] | null;
@@ -162,7 +167,6 @@ class TreeSnapshotDecoder {
   #isLocalFormat = false;
   #diskValues: DecoderValues | null;
   readonly #localCopyWriter: ByteWriter | null;
-  readonly #slabs = new SlabAllocator();
   /** The length prefix of the next record, or `null` until it has been read. */
   #nextLengthPrefix: number | null = null;
   /** The offset of the current record in the snapshot, for error messages. */
@@ -172,7 +176,8 @@ class TreeSnapshotDecoder {
   #lastEventPreviousValue: Uint8Array | null | undefined;
   readonly #authors = new AuthorReader();
   readonly #leases = new LeasesReader();
-  readonly #namespace = new NamespaceBuilder();
+  /** Replaced once the header is known. */
+  #namespace = new NamespaceBuilder(false);
   readonly #filesDigestSum = new DigestSum(zeroDigest);
   #expectedDigest: Uint8Array | null = null;
   #fileBytes = 0;
@@ -208,7 +213,8 @@ class TreeSnapshotDecoder {
       (etcd === undefined ? 0 : etcd.leases.size * overheadBytes.etcdLease + etcd.history.bytes);
     const diskBytes =
       this.#diskValues === null ? 0 : this.#largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
-    return this.#fileBytes + this.#leases.usageBytes + etcdBytes - diskBytes;
+    const treeBytes = this.#fileBytes + this.#namespace.directoryBytes + this.#leases.usageBytes;
+    return treeBytes + etcdBytes - diskBytes;
   }
 
   push(bytes: Uint8Array): void {
@@ -291,7 +297,7 @@ class TreeSnapshotDecoder {
       this.#etcdReader ??= new EtcdIndexReader(
         header.etcd,
         {
-          ...this.#finishTree(header),
+          ...this.#finishTree(),
           etcdFiles: this.#keySorter.takeSorted(),
           recentFiles: this.#recentFiles,
         },
@@ -316,6 +322,7 @@ class TreeSnapshotDecoder {
     }
     if (!hasPreviousValue({ behaviourVersion, lastEvent: header.lastEvent }))
       this.#lastEventPreviousValue = null;
+    this.#namespace = new NamespaceBuilder(hasAuthors(header));
     const changeCount = header.etcd?.changeCount ?? 0;
     this.#recentFiles = new RecentFiles(this.#etcdFiles, header.state.revision, changeCount);
     return header;
@@ -346,8 +353,9 @@ class TreeSnapshotDecoder {
     this.#fileBytes += overheadBytes.file + length + bodyBytes;
     // A packed file is a new object at each read, which would look like a change of the permissions.
     const isAccount = startsWithPath(path, accessDirectory);
+    const mayBePacked = !isAccount && length <= packedPathBytesMax && bodyBytes <= packedBytesMax;
     const needsName =
-      isAccount ||
+      !mayBePacked ||
       header.etcd !== null ||
       this.#diskValues !== null ||
       largePartBytes(bodyBytes) > 0;
@@ -365,8 +373,8 @@ class TreeSnapshotDecoder {
       reader.fail('file refers to a missing lease');
     if (key !== null) this.#etcdKeyUsage += etcdKeyUsage(header.state.behaviourVersion, key);
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
-    const isSmall = key === null ? bodyBytes <= packedBytesMax : isShortValue(bodyBytes);
-    if (isSmall && reference === null && !isAdopted && !isAccount) {
+    const isSmall = key === null ? mayBePacked : isShortValue(bodyBytes);
+    if (isSmall && reference === null && !isAdopted) {
       if (key === null) this.#namespace.add(path, record, end, null);
       else this.#addEtcdFile(createShortEtcdFile(key, path.bytes, bodyAt, end, record));
       return null;
@@ -374,7 +382,7 @@ class TreeSnapshotDecoder {
     // An adopted value leaves memory soon, so it needs no copy.
     const body =
       reference?.length ??
-      (isAdopted ? path.bytes.subarray(bodyAt, end) : this.#slabs.copy(path.bytes, bodyAt, end));
+      (isAdopted ? path.bytes.subarray(bodyAt, end) : copyStoredBody(path.bytes, bodyAt, end));
     const file =
       key === null
         ? new NativeFile(name, body, record, digest)
@@ -392,14 +400,14 @@ class TreeSnapshotDecoder {
     this.#keySorter.add(file);
   }
 
-  #finishTree(header: SnapshotHeader): DecodedTree {
-    this.#tree ??= { ...this.#namespace.finish(hasAuthors(header)), ...this.#leases.finish() };
+  #finishTree(): DecodedTree {
+    this.#tree ??= { ...this.#namespace.finish(), ...this.#leases.finish() };
     return this.#tree;
   }
 
   #buildState(): TreeState {
     const header = this.#header ?? this.#fail('unexpected end of data');
-    const tree = this.#finishTree(header);
+    const tree = this.#finishTree();
     const etcd = this.#etcdReader?.finish() ?? null;
     if (typeof etcd === 'string') return this.#fail(etcd);
     const files = new FileMap(tree.files, createEtcdFiles<File>(this.#etcdFiles));

@@ -4,12 +4,23 @@ import { PathMap } from './path-map.ts';
 
 /** Directories up to this depth always have an entry, so ordinary paths take one hash lookup. */
 export const shallowDepthMax = 8;
+/** Their paths must also be this short, because each entry holds its own copy of the whole path. */
+export const shallowPathBytesMax = 128;
+
+/** Estimated memory of an entry, which includes this much of its path. */
+const entryBytes = 160;
+const includedPathBytes = 32;
+
+/** Estimates the memory of the entry for a directory whose path has this length. */
+export const directoryUsage = (pathBytes: number): number =>
+  entryBytes + Math.max(0, pathBytes - includedPathBytes);
 
 /** The number of writes that `buildIndexes` processes per step. */
 const indexStepWrites = 32;
 
-/** Returns true if `path` has more than `shallowDepthMax` names. */
+/** Returns true if `path` has more than `shallowDepthMax` names, or exceeds `shallowPathBytesMax`. */
 export function isDeep(path: Path): boolean {
+  if (path.length > shallowPathBytesMax) return true;
   let at = 0;
   for (let depth = 0; depth < shallowDepthMax; depth++) {
     at = path.indexOf('/', at + 1);
@@ -18,15 +29,9 @@ export function isDeep(path: Path): boolean {
   return true;
 }
 
-/**
- * Returns the ancestor of `path` that ends at the slash at index `end`. In V8 a slice keeps the
- * whole string alive, so a much shorter directory path, which may outlive the file, is copied.
- */
-export function directoryAt(path: Path, end: number): Path {
-  if (end === 0) return rootPath;
-  const slice = path.slice(0, end);
-  return (path.length - end > 128 ? ` ${slice}`.slice(1) : slice) as Path;
-}
+/** Returns the ancestor of `path` that ends at the slash at index `end`. */
+export const directoryAt = (path: Path, end: number): Path =>
+  end === 0 ? rootPath : (path.slice(0, end) as Path);
 
 /** Returns the directories between `existing` and a new file at `path` that need an entry, from the top. */
 export function listNewDirectories(existing: Path, path: Path): Path[] {
@@ -60,17 +65,21 @@ function endOfSharedDirectory(path: Path, directory: Path | null): number {
 export class Directories {
   readonly shallowChildCounts: PathMap<number>;
   readonly deepChildCounts: PathMap<number>;
+  /** The sum of `directoryUsage` over the entries. */
+  readonly usageBytes: number;
 
-  constructor(shallow: PathMap<number>, deep: PathMap<number>) {
+  constructor(shallow: PathMap<number>, deep: PathMap<number>, usageBytes: number) {
     this.shallowChildCounts = shallow;
     this.deepChildCounts = deep;
+    this.usageBytes = usageBytes;
   }
 
   static empty(): Directories {
-    return new Directories(PathMap.empty<number>().with(rootPath, 0), PathMap.empty());
+    const shallow = PathMap.empty<number>().with(rootPath, 0);
+    return new Directories(shallow, PathMap.empty(), directoryUsage(rootPath.length));
   }
 
-  /** The number of stored entries, which determines memory use. */
+  /** The number of stored entries. */
   get size(): number {
     return this.shallowChildCounts.size + this.deepChildCounts.size;
   }
@@ -118,7 +127,7 @@ export class Directories {
     // Most files join an existing shallow directory, which needs no check of its depth.
     const { shallowChildCounts: shallow, deepChildCounts: deep } = this;
     const count = shallow.get(parent);
-    if (count !== undefined) return new Directories(shallow.with(parent, count + 1), deep);
+    if (count !== undefined) return this.#withMaps(parent, shallow.with(parent, count + 1), deep);
     const nearest = this.nearestAncestor(path);
     let result = this.withChildCount(nearest, (this.get(nearest) ?? 0) + 1);
     for (const directory of listNewDirectories(nearest, path))
@@ -163,8 +172,16 @@ export class Directories {
   /** Sets one entry without updating its ancestors. */
   withChildCount(directory: Path, count: number): Directories {
     return isDeep(directory)
-      ? new Directories(this.shallowChildCounts, this.deepChildCounts.with(directory, count))
-      : new Directories(this.shallowChildCounts.with(directory, count), this.deepChildCounts);
+      ? this.#withMaps(
+          directory,
+          this.shallowChildCounts,
+          this.deepChildCounts.with(directory, count),
+        )
+      : this.#withMaps(
+          directory,
+          this.shallowChildCounts.with(directory, count),
+          this.deepChildCounts,
+        );
   }
 
   /**
@@ -175,6 +192,7 @@ export class Directories {
     return new Directories(
       this.shallowChildCounts,
       this.deepChildCounts.versionAfterWrites(0) ?? this.deepChildCounts,
+      this.usageBytes,
     );
   }
 
@@ -196,8 +214,15 @@ export class Directories {
 
   #without(directory: Path): Directories {
     return isDeep(directory)
-      ? new Directories(this.shallowChildCounts, this.deepChildCounts.without(directory))
-      : new Directories(this.shallowChildCounts.without(directory), this.deepChildCounts);
+      ? this.#withMaps(directory, this.shallowChildCounts, this.deepChildCounts.without(directory))
+      : this.#withMaps(directory, this.shallowChildCounts.without(directory), this.deepChildCounts);
+  }
+
+  /** The maps must differ from the current ones only in the entry of `changed`. */
+  #withMaps(changed: Path, shallow: PathMap<number>, deep: PathMap<number>): Directories {
+    const addedCount = shallow.size + deep.size - this.size;
+    const usageBytes = this.usageBytes + addedCount * directoryUsage(changed.length);
+    return new Directories(shallow, deep, usageBytes);
   }
 
   #hasEntryBelow(path: Path): boolean {

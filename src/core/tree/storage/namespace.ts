@@ -11,7 +11,13 @@ import {
   rootPath,
 } from '../../paths/index.ts';
 import type { File } from '../types.ts';
-import { Directories, directoryAt, isDeep, listNewDirectories } from './directories.ts';
+import {
+  Directories,
+  directoryAt,
+  directoryUsage,
+  isDeep,
+  listNewDirectories,
+} from './directories.ts';
 import type { FileRecord } from './file-record.ts';
 import { PackedFilesBuilder, type UnpackedFile } from './packed-files.ts';
 import { PathMap, PathMapBuilder } from './path-map.ts';
@@ -43,7 +49,7 @@ type OpenDirectory = { readonly path: Path; childCount: number };
 
 /** Builds the file and directory maps from files in walk order. */
 export class NamespaceBuilder {
-  readonly #files = new PackedFilesBuilder();
+  readonly #files: PackedFilesBuilder;
   readonly #shallowDirectories = new PathMapBuilder<number>();
   /**
    * Cannot use a `PathMapBuilder`, which needs sorted input: a deep directory may turn out to need
@@ -55,9 +61,16 @@ export class NamespaceBuilder {
   /** The last file's path, and the offset of its final name. */
   #lastPath: PathBytes | null = null;
   #lastNameOffset = 0;
+  #directoryBytes = 0;
 
-  constructor() {
+  constructor(hasAuthors: boolean) {
+    this.#files = new PackedFilesBuilder(hasAuthors);
     this.#enterDirectory(rootPath);
+  }
+
+  /** The `usageBytes` of the directories so far. */
+  get directoryBytes(): number {
+    return this.#directoryBytes;
   }
 
   /**
@@ -93,10 +106,14 @@ export class NamespaceBuilder {
     this.#files.add(path, file, end, unpacked);
   }
 
-  finish(hasAuthors: boolean): { files: PathMap<File>; directories: Directories } {
+  finish(): { files: PathMap<File>; directories: Directories } {
     while (this.#openDirectories.length > 0) this.#leaveDirectory();
-    const directories = new Directories(this.#shallowDirectories.finish(), this.#deepDirectories);
-    return { files: this.#files.finish(hasAuthors), directories };
+    const directories = new Directories(
+      this.#shallowDirectories.finish(),
+      this.#deepDirectories,
+      this.#directoryBytes,
+    );
+    return { files: this.#files.finish(), directories };
   }
 
   /** Makes the parent of `path` the last open directory. `last` is the previous file. */
@@ -118,6 +135,7 @@ export class NamespaceBuilder {
 
   #enterDirectory(path: Path): OpenDirectory {
     if (!isDeep(path)) this.#shallowDirectories.add(path, 0);
+    this.#directoryBytes += directoryUsage(path.length);
     const directory = { path, childCount: 0 };
     this.#openDirectories.push(directory);
     return directory;

@@ -9,10 +9,9 @@ import { readFileRecord } from './file-record.ts';
 import type { PackedValues } from './path-map.ts';
 import { PathMap } from './path-map.ts';
 import { ShardedMap } from './sharded-map.ts';
-import { SlabAllocator } from './slabs.ts';
 import type { PathRun } from './sorted-paths.ts';
 import { chunkPathsMax, SortedPaths } from './sorted-paths.ts';
-import { bodyLength, StoredFile } from './stored.ts';
+import { bodyLength, copyStoredBody, StoredFile } from './stored.ts';
 
 /**
  * Files per block: enough to amortise a block's overhead, and few enough to unpack without a
@@ -23,6 +22,9 @@ export const filesPerBlock = 256;
 /** Maximum probes per lookup. Clients choose the paths, so they could force hash collisions. */
 export const probesMax = 256;
 
+/** A block is unpacked before it wastes more than this, which the estimate of each packed file covers. */
+const deadBytesPerFileMax = 160;
+
 /** Consecutive files in walk order, in snapshot encoding. */
 export type PackedBlock = {
   readonly bytes: Uint8Array;
@@ -32,6 +34,8 @@ export type PackedBlock = {
   readonly authors: readonly (Author | null)[];
   /** The number of files that are still packed in this block. */
   packedFileCount: number;
+  /** The bytes of the files that were taken from it, and of the long paths of unpacked files. */
+  deadBytes: number;
 };
 
 const reader = new ByteReader((what) => {
@@ -53,7 +57,6 @@ export class PackedFiles implements PackedValues<File> {
   /** 1 for each file that was overwritten or deleted. */
   readonly #removedFlags: Uint8Array;
   readonly #hasAuthors: boolean;
-  readonly #slabs = new SlabAllocator();
   #stillPackedCount: number;
 
   /** @param gone  1 for each file whose path is stored here but whose record is not. */
@@ -82,25 +85,30 @@ export class PackedFiles implements PackedValues<File> {
 
   /** Decodes a file. The body is copied, so that it does not keep the block alive. */
   value(nth: number): File {
-    return this.#decodeFile(nth, this.#slabs);
+    return this.#decodeFile(nth, 'copy');
   }
 
   /** Like `value`, but without copying the body. For short-lived use only. */
   valueWithoutCopy(nth: number): File {
-    return this.#decodeFile(nth, null);
+    return this.#decodeFile(nth, 'view');
   }
 
   take(nth: number): File {
     const file = this.value(nth);
     this.#removedFlags[nth] = 1;
-    this.#blockForFile(nth).packedFileCount--;
+    const block = this.#blockForFile(nth);
+    const at = 2 * (nth % filesPerBlock);
+    block.deadBytes += (block.pathOffsets[at + 2] ?? 0) - (block.pathOffsets[at] ?? 0);
+    block.packedFileCount--;
     this.#stillPackedCount--;
     return file;
   }
 
   shouldUnpackBlockOf(nth: number): boolean {
-    const { packedFileCount, authors } = this.#blockForFile(nth);
-    return 2 * packedFileCount < authors.length;
+    const { packedFileCount, authors, deadBytes } = this.#blockForFile(nth);
+    return (
+      2 * packedFileCount < authors.length || deadBytes > packedFileCount * deadBytesPerFileMax
+    );
   }
 
   *takeBlockContaining(nth: number): Generator<[Path, File]> {
@@ -131,13 +139,14 @@ export class PackedFiles implements PackedValues<File> {
     return comparePathBytes(bytes, from, (pathOffsets[at + 1] ?? 0) - from, path);
   }
 
-  #decodeFile(nth: number, slabs: SlabAllocator | null): File {
+  #decodeFile(nth: number, form: 'copy' | 'view'): File {
     const { bytes, pathOffsets, authors } = this.#blockForFile(nth);
     const at = nth % filesPerBlock;
-    reader.beginRecord(bytes, pathOffsets[2 * at + 1] ?? 0, pathOffsets[2 * at + 2] ?? 0);
+    const end = pathOffsets[2 * at + 2] ?? 0;
+    reader.beginRecord(bytes, pathOffsets[2 * at + 1] ?? 0, end);
     const author = this.#hasAuthors ? new AuthorReader(authors[at]) : null;
     const { created, changed, lease, by, wallSeconds } = readFileRecord(reader, author);
-    const body = slabs === null ? reader.restAsView() : reader.copyRestToSlab(slabs);
+    const body = form === 'view' ? reader.restAsView() : copyStoredBody(bytes, reader.offset, end);
     return new StoredFile(body, created, changed, lease, by, wallSeconds);
   }
 
@@ -185,6 +194,8 @@ export class PackedRun implements PathRun<File> {
 
 /** Larger bodies are not packed, because they would bloat the blocks and save little. */
 export const packedBytesMax = 4096;
+/** Nor are files with longer paths, because a lease or a new neighbour needs the path as a string too. */
+export const packedPathBytesMax = 160;
 
 export type UnpackedFile = { readonly path: Path; readonly file: File };
 
@@ -204,7 +215,14 @@ export class PackedFilesBuilder {
   readonly #writer = new ByteWriter();
   #blockPathOffsets: number[] = [];
   #blockAuthors: (Author | null)[] = [];
+  /** The bytes of the paths in the open block that exceed `packedPathBytesMax`. */
+  #blockLongPathBytes = 0;
   #size = 0;
+  readonly #hasAuthors: boolean;
+
+  constructor(hasAuthors: boolean) {
+    this.#hasAuthors = hasAuthors;
+  }
 
   get size(): number {
     return this.#size;
@@ -221,10 +239,8 @@ export class PackedFilesBuilder {
     if (this.#blockAuthors.length === filesPerBlock) this.#endBlock();
     this.#size++;
     if (unpacked !== null) this.#unpackedFiles.set(unpacked.path, unpacked.file);
-    if (unpacked !== null && this.#blockAuthors.length === 0) {
-      if (this.#pendingUnpackedPaths.push(unpacked.path) === chunkPathsMax) this.#endPlainChunk();
-      return;
-    }
+    if (unpacked !== null && this.#blockAuthors.length === 0)
+      return this.#addPlainPath(unpacked.path);
     this.#endPlainChunk();
     const from = this.#writer.length;
     this.#blockPathOffsets.push(from, from + length);
@@ -232,10 +248,14 @@ export class PackedFilesBuilder {
     if (unpacked !== null) this.#unpackedIndexes.push(this.#pathHashes.length);
     this.#blockAuthors.push(file.by);
     this.#pathHashes.push(hashPathBytes(bytes, offset, length));
+    if (length <= packedPathBytesMax) return;
+    this.#blockLongPathBytes += length;
+    if (this.#blockLongPathBytes > this.#blockAuthors.length * deadBytesPerFileMax)
+      this.#unpackOpenBlock();
   }
 
   /** Returns the map. No files may be added afterwards. */
-  finish(hasAuthors: boolean): PathMap<File> {
+  finish(): PathMap<File> {
     if (this.size === 0) return PathMap.empty<File>(bodyLength);
     this.#endPlainChunk();
     if (this.#blockAuthors.length > 0) this.#endBlock();
@@ -246,7 +266,7 @@ export class PackedFilesBuilder {
       if (block !== undefined) block.packedFileCount--;
     }
     const { hashTable, overflowIndexes } = this.#buildHashTable();
-    const files = new PackedFiles(this.#blocks, hashTable, gone, hasAuthors);
+    const files = new PackedFiles(this.#blocks, hashTable, gone, this.#hasAuthors);
     for (const index of overflowIndexes) {
       if (!files.isRemoved(index)) this.#unpackedFiles.set(files.path(index), files.take(index));
     }
@@ -262,6 +282,30 @@ export class PackedFilesBuilder {
     }
     chunks.push(new PackedRun(files, first, this.#pathHashes.length));
     return new SortedPaths(chunks.filter(({ length }) => length > 0));
+  }
+
+  /** Abandons a block that would mostly hold second copies of long paths. */
+  #unpackOpenBlock(): void {
+    const count = this.#blockAuthors.length;
+    this.#endBlock();
+    const blocks = this.#blocks.splice(-1);
+    const files = new PackedFiles(
+      blocks,
+      new Int32Array(1),
+      new Uint8Array(count),
+      this.#hasAuthors,
+    );
+    this.#pathHashes.length -= count;
+    for (let nth = 0; nth < count; nth++) {
+      const path = files.path(nth);
+      if (this.#unpackedFiles.has(path)) this.#unpackedIndexes.pop();
+      else this.#unpackedFiles.set(path, files.value(nth));
+      this.#addPlainPath(path);
+    }
+  }
+
+  #addPlainPath(path: Path): void {
+    if (this.#pendingUnpackedPaths.push(path) === chunkPathsMax) this.#endPlainChunk();
   }
 
   #endPlainChunk(): void {
@@ -280,7 +324,9 @@ export class PackedFilesBuilder {
       // Copying drops the spare capacity that `push` leaves in an array.
       authors: this.#blockAuthors.slice(),
       packedFileCount: this.#blockAuthors.length,
+      deadBytes: this.#blockLongPathBytes,
     });
+    this.#blockLongPathBytes = 0;
     this.#writer.clear();
     this.#blockPathOffsets = [];
     this.#blockAuthors = [];

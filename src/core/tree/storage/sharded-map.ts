@@ -46,7 +46,8 @@ export class ShardedMap<V, K extends string = Path> {
     const map = this.#mapFor(path);
     const before = map.size;
     this.#size += map.set(path, value).size - before;
-    if (this.#size <= unshardedMax) return;
+    // The moves continue even if the map shrinks, because their iterator retains the outgrown tables.
+    if (this.#size <= unshardedMax && this.#sharded === null) return;
     for (let i = 0; i < movesPerWrite && this.#initialMap.size > 0; i++) this.#moveEntryToShard();
   }
 

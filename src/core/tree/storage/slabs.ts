@@ -13,9 +13,8 @@ const slabBytes = 4 * 1024;
 const ownBytesMin = slabBytes / 8;
 
 /**
- * Allocates many values from one buffer, which halves the memory of a million 100-byte values. Use
- * it for values that are loaded together from a snapshot. Values that arrive one by one have
- * unrelated lifetimes and would fragment the slabs.
+ * Allocates many values from one buffer. Use it only for values that are freed together, such as
+ * short-lived copies. The files of a tree have unrelated lifetimes, and would fragment the slabs.
  *
  * The slabs are at most one seventh larger than the values allocated from them.
  */
@@ -51,3 +50,8 @@ export class SlabAllocator {
     return view;
   }
 }
+
+const inlineBodies = new SlabAllocator();
+
+/** Returns the bytes of a body that is stored as a string, for short-lived use. */
+export const copyInlineBody = (body: string): Uint8Array => inlineBodies.copyLatin1(body);

@@ -1,7 +1,34 @@
-import { type LeaseId, must, noBytes, noLease, type Revision } from '../../../base/index.ts';
+import {
+  decodeAsciiRange,
+  type LeaseId,
+  must,
+  noBytes,
+  noLease,
+  type Revision,
+} from '../../../base/index.ts';
 import type { Path } from '../../paths/index.ts';
 import type { Author, Authorship, Digest, Event, File } from '../types.ts';
 import type { FileRecord } from './file-record.ts';
+import { copyInlineBody } from './slabs.ts';
+
+/**
+ * A body of up to this size is stored as a string, which takes 16 bytes more than the body. Its own
+ * buffer would take 250, and in a shared buffer it would retain its neighbours.
+ */
+export const inlineBodyBytesMax = 256;
+
+/** A body in memory. A string has one character for each byte. */
+export type StoredBody = Uint8Array | string;
+
+/** Returns `body` in the form for long-term storage. A large one is not copied. */
+export const toStoredBody = (body: Uint8Array): StoredBody =>
+  body.length > inlineBodyBytesMax ? body : decodeAsciiRange(body, 0, body.length);
+
+/** Like `toStoredBody`, for the range [from, to) of a buffer that must not be retained. */
+export const copyStoredBody = (bytes: Uint8Array, from: number, to: number): StoredBody =>
+  to - from > inlineBodyBytesMax
+    ? new Uint8Array(bytes.subarray(from, to))
+    : decodeAsciiRange(bytes, from, to - from);
 
 /** A file of values on this node's disk. */
 export type ValueSource = {
@@ -18,8 +45,8 @@ export type ValueLocation = {
 };
 
 /**
- * A file as stored in the tree. It records the position of its body in a buffer instead of a view:
- * a view takes about 100 bytes and only 0.1 microseconds to create, and most files are overwritten
+ * A file as stored in the tree. It holds its body as a string or as a position in a buffer, instead of
+ * a view: a view takes about 100 bytes and only 0.1 microseconds to create, and most files are overwritten
  * without being read.
  *
  * The body may also have a copy on disk, and can then be evicted from memory. That is local to a
@@ -31,7 +58,7 @@ export class StoredFile implements File {
   readonly lease: LeaseId;
   readonly by: Author | null;
   readonly wallSeconds: number;
-  #buffer: ArrayBufferLike | null;
+  #buffer: ArrayBufferLike | string | null;
   /** Inverted, and so negative, if the buffer is reused after the eviction of this body. */
   #bodyOffset: number;
   readonly length: number;
@@ -42,7 +69,7 @@ export class StoredFile implements File {
 
   /** @param body  must not be modified afterwards. For a body that is only on disk, its length. */
   constructor(
-    body: Uint8Array | number,
+    body: StoredBody | number,
     created: Revision,
     changed: Revision,
     lease: LeaseId,
@@ -54,21 +81,21 @@ export class StoredFile implements File {
     this.lease = lease;
     this.by = by;
     this.wallSeconds = wallSeconds;
-    const isOnDisk = typeof body === 'number';
-    this.#buffer = isOnDisk ? null : body.buffer;
-    this.#bodyOffset = isOnDisk ? 0 : body.byteOffset;
-    this.length = isOnDisk ? body : body.length;
+    this.#buffer = typeof body === 'number' ? null : typeof body === 'string' ? body : body.buffer;
+    this.#bodyOffset = typeof body === 'object' ? body.byteOffset : 0;
+    this.length = typeof body === 'number' ? body : body.length;
   }
 
   /** Creates a new view or copy on each access. Blocks on the disk unless the file `isLoaded`. */
   get body(): Uint8Array {
     if (this.#buffer === null)
       return must(this.source, 'V1: an evicted value must be on disk').readBlocking(this);
+    if (typeof this.#buffer === 'string') return copyInlineBody(this.#buffer);
     if (this.#bodyOffset >= 0) return new Uint8Array(this.#buffer, this.#bodyOffset, this.length);
     return new Uint8Array(new Uint8Array(this.#buffer, ~this.#bodyOffset, this.length));
   }
 
-  /** The number of bytes that an access to `body` copies in memory. */
+  /** The number of bytes that an access to `body` copies into a buffer of their own. */
   get copiedBytes(): number {
     return this.#buffer !== null && this.#bodyOffset < 0 ? this.length : 0;
   }
@@ -82,6 +109,10 @@ export class StoredFile implements File {
 
   get isLoaded(): boolean {
     return this.#buffer !== null;
+  }
+
+  get isInline(): boolean {
+    return typeof this.#buffer === 'string';
   }
 
   /** Puts the body back into memory. */
@@ -114,7 +145,7 @@ export abstract class WrittenFile extends StoredFile implements Digest {
   readonly d: number;
 
   constructor(
-    body: Uint8Array | number,
+    body: StoredBody | number,
     { created, changed, lease, by, wallSeconds }: FileRecord,
     { a, b, c, d }: Digest,
   ) {
@@ -134,7 +165,7 @@ export abstract class WrittenFile extends StoredFile implements Digest {
 export class NativeFile extends WrittenFile {
   readonly path: Path;
 
-  constructor(path: Path, body: Uint8Array | number, record: FileRecord, digest: Digest) {
+  constructor(path: Path, body: StoredBody | number, record: FileRecord, digest: Digest) {
     super(body, record, digest);
     this.path = path;
   }
@@ -175,7 +206,11 @@ export class StoredEvent implements Event {
   }
 
   get body(): Uint8Array {
-    this.#body ??= this.#file?.body ?? noBytes;
+    const file = this.#file;
+    if (this.#body !== null || file === null) return this.#body ?? noBytes;
+    // The copy of an inline body would retain its whole slab.
+    if (!(file instanceof StoredFile) || file.isInline) return file.body;
+    this.#body = file.body;
     return this.#body;
   }
 
@@ -262,4 +297,4 @@ export function eventFiles(event: Event, includesPrevious: boolean): File[] {
 
 /** Returns a copy of a loaded file, whose body is never evicted. */
 export const copyFile = ({ body, created, changed, lease, by, wallSeconds }: File): File =>
-  new StoredFile(body, created, changed, lease, by, wallSeconds);
+  new StoredFile(toStoredBody(body), created, changed, lease, by, wallSeconds);

@@ -169,7 +169,7 @@ test('a delete frees quota although the history retains the value', () => {
 test.each([
   [5, 2, 400 + '/etcd/k='.length + 160 + 2 + 64],
   [6, 2, 208 + 2 + 64],
-  [6, 1000, 208 + 1000 + 900 + 64],
+  [6, 1000, 208 + 1000 + 64],
 ])('at behaviour version %i, a key of %i bytes counts %i', (version, length, bytes) => {
   const driver = new EtcdDriver({ version });
   driver.act(txn(put('/j')));
@@ -178,8 +178,7 @@ test.each([
   expect(treeUsage(driver.state) - before).toBe(bytes);
   const decoder = createSnapshotDecoder();
   decoder.push(encode(driver.state));
-  const directoryBytes = 160 * driver.state.directories.size;
-  expect(decoder.usageBytes() + directoryBytes).toBe(stateUsage(driver.state));
+  expect(decoder.usageBytes()).toBe(stateUsage(driver.state));
 });
 
 test('a file under /etcd that encodes no key is rejected although the digest matches', () => {
