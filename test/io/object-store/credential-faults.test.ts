@@ -1,7 +1,10 @@
 // Injects faults into each source of credentials, on a machine that also has a role.
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { fetchContainerRole } from '../../../src/io/object-store/credentials/container.ts';
 import { runCredentialProcess } from '../../../src/io/object-store/credentials/process.ts';
 import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
 import { initStore } from '../../../src/server/backup/index.ts';
@@ -11,6 +14,7 @@ import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { createHome, sources } from './support/credential-sources.ts';
 import { useS3Env } from './support/env.ts';
+import { listen } from './support/network.ts';
 import { s3Server } from './support/s3-server.ts';
 
 const url = 's3://backups/b';
@@ -57,6 +61,22 @@ describe.each(Object.keys(sources))('if %s', (name) => {
       expect.soft(new Set(signers)).toEqual(new Set([key]));
     }),
   );
+});
+
+test("a response of the container's endpoint that stalls leaves no connection open", async () => {
+  let closed: Promise<unknown> | undefined;
+  const server = createServer((_, response) => {
+    closed = once(response, 'close');
+    response.write('{');
+  });
+  const env = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `http://127.0.0.1:${await listen(server)}` };
+  await withEnoughTime(200, async (ms) => {
+    await expect(fetchContainerRole('x', env, ms)).rejects.toMatchObject({
+      code: 'ERR_STORE_UNREACHABLE',
+    });
+    expect(closed).toBeDefined();
+  });
+  await closed;
 });
 
 describe('a credential_process that hangs', () => {

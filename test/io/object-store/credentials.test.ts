@@ -5,6 +5,7 @@ import { limits } from '../../../src/base/index.ts';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
 import { createFetch } from '../../../src/io/object-store/connection.ts';
 import { CredentialCache } from '../../../src/io/object-store/credentials/cache.ts';
+import { getContainerUrl } from '../../../src/io/object-store/credentials/container.ts';
 import { CredentialFetcher } from '../../../src/io/object-store/credentials/fetcher.ts';
 import { readProfile } from '../../../src/io/object-store/profile.ts';
 import { findFreeAddress } from '../../support/free-addresses.ts';
@@ -120,6 +121,18 @@ describe('credentials', () => {
     server.faults.set(request, [{ status: 403, body: '' }, { body: 'hunter2' }]);
     await expect(find(given)).rejects.toMatchObject(refusal('403'));
     await expect(find(given)).rejects.toThrow(/^(?!.*hunter2).*not JSON/);
+  });
+
+  test('come unencrypted only from a local endpoint of the container', () => {
+    const full = (url: string) =>
+      getContainerUrl('x', { AWS_CONTAINER_CREDENTIALS_FULL_URI: url }).href;
+    const relative = (path: string) =>
+      getContainerUrl('x', { AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: path }).href;
+    for (const url of ['https://a.test/', 'http://169.254.170.23/', 'http://[::1]/'])
+      expect(full(url)).toBe(url);
+    expect(relative('/v2')).toBe('http://169.254.170.2/v2');
+    expect(() => full('http://127.0.0.1.test/')).toThrow('HTTPS or a local address');
+    expect(() => relative('@a.test/')).toThrow('must start with a slash');
   });
 
   test('come from instance metadata, requested with a session token, unless it is disabled', async () => {

@@ -2,7 +2,8 @@
 import { findUnreadableFiles, readSections } from '../profile.ts';
 import { storeRefusedError } from '../store-errors.ts';
 import type { Fetch } from '../web.ts';
-import { fetchContainerRole, fetchInstanceRole } from './machine.ts';
+import { fetchContainerRole } from './container.ts';
+import { fetchInstanceRole } from './instance.ts';
 import { runCredentialProcess } from './process.ts';
 import { CredentialServices } from './services.ts';
 import { choosePlatformSource, chooseUserSource, instance, type Source } from './sources.ts';

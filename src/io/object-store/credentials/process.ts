@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { isatty } from 'node:tty';
 import { getErrorCode, limits, parseRecord, trimBlanks } from '../../../base/index.ts';
-import { type Identity, outage, refusal } from './values.ts';
+import { type Identity, outage, refusal, toIdentity } from './values.ts';
 
 /** The statuses with which a shell reports that it cannot run a command. */
 const notRunnableStatuses: readonly (number | null)[] = [126, 127];
@@ -85,14 +85,10 @@ function waitForEnd(child: ChildProcess, hasGroup: boolean, waitMs: number): Pro
 /** https://docs.aws.amazon.com/sdkref/latest/guide/feature-process-credentials.html */
 function parseOutput(source: string, stdout: string): Identity {
   const fields = parseRecord(trimBlanks(stdout)) ?? {};
-  const read = (key: string): string => (typeof fields[key] === 'string' ? fields[key] : '');
-  const accessKeyId = read('AccessKeyId');
-  const secretAccessKey = read('SecretAccessKey');
-  if (fields['Version'] !== 1 || accessKeyId === '' || secretAccessKey === '')
-    throw refusal(
-      source,
-      'its output is not JSON with "Version": 1, "AccessKeyId" and "SecretAccessKey"; correct the command',
-    );
-  const expiration = new Date(read('Expiration'));
-  return { accessKeyId, secretAccessKey, sessionToken: read('SessionToken'), expiration };
+  const identity = toIdentity(fields, 'SessionToken');
+  if (fields['Version'] === 1 && identity !== null) return identity;
+  throw refusal(
+    source,
+    'its output is not JSON with "Version": 1, "AccessKeyId" and "SecretAccessKey"; correct the command',
+  );
 }

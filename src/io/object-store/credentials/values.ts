@@ -40,3 +40,16 @@ export function toCredentials(source: string, identity: Identity): Credentials {
   const expiresAtMs = identity.expiration?.getTime() || Infinity;
   return { accessKeyId, secretAccessKey, sessionToken, expiresAtMs, source };
 }
+
+/** Reads the JSON of a process or a container's endpoint. Returns `null` if a key is missing. */
+export function toIdentity(
+  fields: Readonly<Record<string, unknown>>,
+  tokenField: 'SessionToken' | 'Token',
+): Identity | null {
+  const read = (key: string): string => (typeof fields[key] === 'string' ? fields[key] : '');
+  const accessKeyId = read('AccessKeyId');
+  const secretAccessKey = read('SecretAccessKey');
+  if (accessKeyId === '' || secretAccessKey === '') return null;
+  const expiration = new Date(read('Expiration'));
+  return { accessKeyId, secretAccessKey, sessionToken: read(tokenField), expiration };
+}

@@ -1,49 +1,10 @@
-// Gets the credentials of the container's or the instance's role, with the SDK's provider for each.
+// Gets the credentials of the instance's role from the metadata service, with the SDK's provider.
 import { setTimeout as pause } from 'node:timers/promises';
-import { fromHttp } from '@aws-sdk/credential-provider-http';
 import { fromInstanceMetadataSource } from '@smithy/credential-provider-imds';
 import { errorMessage } from '../../../base/index.ts';
 import type { Env } from '../env.ts';
 import { isTransientStatus } from '../s3-failure.ts';
-import { readTokenFile } from './token-file.ts';
-import { type Identity, outage, refusal } from './values.ts';
-
-/** @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE */
-export async function fetchContainerRole(
-  source: string,
-  env: Env,
-  timeoutMs: number,
-): Promise<Identity> {
-  const relative = env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI'] ?? '';
-  const full = env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] ?? '';
-  const file = env['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE'];
-  const token = file ? await readTokenFile(source, file) : env['AWS_CONTAINER_AUTHORIZATION_TOKEN'];
-  let provider: () => Promise<Identity>;
-  try {
-    // The SDK prints a warning if it sees both of a pair, and does not trim a token from a file.
-    provider = fromHttp({
-      awsContainerCredentialsRelativeUri: relative,
-      awsContainerCredentialsFullUri: relative ? '' : full,
-      awsContainerAuthorizationToken: token ?? '',
-      awsContainerAuthorizationTokenFile: '',
-      maxRetries: 0,
-      timeout: timeoutMs,
-    });
-  } catch {
-    throw refusal(
-      source,
-      'AWS_CONTAINER_CREDENTIALS_FULL_URI must be a URL with HTTPS or a local address',
-    );
-  }
-  try {
-    return await withDeadline(provider(), timeoutMs);
-  } catch (error) {
-    // The SDK reports the status only in the text.
-    const [, status] = /^Server responded with status: (\d+)/.exec(errorMessage(error)) ?? [];
-    const isTransient = status === undefined || isTransientStatus(Number(status));
-    throw (isTransient ? outage : refusal)(source, describe(error));
-  }
-}
+import { type Identity, outage } from './values.ts';
 
 /**
  * Returns `null` if the metadata service is disabled, or says that the instance has no role. Unless
