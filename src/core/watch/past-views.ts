@@ -1,5 +1,6 @@
 import { appended, findFirst, must, type Revision, Ring } from '../../base/index.ts';
 import {
+  type Directories,
   type EtcdFile,
   FileMap,
   isEtcdFile,
@@ -27,6 +28,18 @@ const nodeBytesPerKey = 16;
 export const estimateCopiedNodes = ({ etcdFiles }: FileMap, writeCount: number): number =>
   Math.min(writeCount * copiedNodeBytes, etcdFiles.size * nodeBytesPerKey);
 
+/** One version of the directories, and one write to them, which may retain the path of a deleted one. */
+const directoriesBytes = 96;
+const directoryWriteBytes = 96;
+
+/** Estimates what `earlier` retains of the directories that have changed since. */
+function estimateDirectoryChanges(earlier: Directories, later: Directories): number {
+  const writeCount =
+    later.shallowChildCounts.countWritesSince(earlier.shallowChildCounts) +
+    later.deepChildCounts.countWritesSince(earlier.deepChildCounts);
+  return writeCount === 0 ? 0 : directoriesBytes + writeCount * directoryWriteBytes;
+}
+
 type StoredView = {
   /** The first revision that this view serves. The revisions of one change share a view. */
   readonly firstRevision: number;
@@ -34,7 +47,7 @@ type StoredView = {
   readonly view: UnfilteredView;
   /** The following revisions, if each of them put one etcd key. */
   etcdPuts: EtcdPut[] | null;
-  readonly copiedNodeBytes: number;
+  readonly bytes: number;
 };
 
 type EtcdPut = Pick<UnfilteredView, 'directories'> & { readonly file: EtcdFile };
@@ -64,11 +77,11 @@ export class PastViews {
       firstRevision: view.revision,
       view: privateCopy(view),
       etcdPuts: null,
-      copiedNodeBytes: 0,
+      bytes: 0,
     });
   }
 
-  /** The estimated size of the nodes of the etcd index that only the stored views retain. */
+  /** The estimated size of the directories and the nodes of the etcd index that only the stored views retain. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -79,13 +92,15 @@ export class PastViews {
     if (last !== null && firstRevision === view.revision && extend(last, view)) return;
     const sharesKeys = last?.view.files.etcdFiles === view.files.etcdFiles;
     const writeCount = sharesKeys ? 0 : view.revision - firstRevision + 1;
-    const bytes = estimateCopiedNodes(view.files, writeCount);
+    const bytes =
+      estimateCopiedNodes(view.files, writeCount) +
+      estimateDirectoryChanges((last?.view ?? view).directories, view.directories);
     this.#bytes += bytes;
     this.#storedViews.push({
       firstRevision,
       view: privateCopy(view),
       etcdPuts: null,
-      copiedNodeBytes: bytes,
+      bytes,
     });
   }
 
@@ -121,7 +136,7 @@ export class PastViews {
     this.#cache.delete(revision);
     while (this.#storedViews.firstIndex + 1 < this.#storedViews.endIndex) {
       if (this.#storedAt(this.#storedViews.firstIndex + 1).firstRevision > revision + 1) return;
-      this.#bytes -= this.#storedAt(this.#storedViews.firstIndex).copiedNodeBytes;
+      this.#bytes -= this.#storedAt(this.#storedViews.firstIndex).bytes;
       this.#storedViews.shift();
     }
   }

@@ -361,6 +361,11 @@ export class PathMap<V> {
     );
   }
 
+  /** Returns the number of writes between an `earlier` version of this map and this one. */
+  countWritesSince(earlier: PathMap<V>): number {
+    return Math.max(0, this.#writeCountAtVersion - earlier.#writeCountAtVersion);
+  }
+
   /** Yields the values of this version that later writes replaced, and `null` for other work. */
   *scanReplacedValues(): Generator<V | null, void> {
     if (this.#isLatest()) return;
