@@ -49,7 +49,7 @@ type ImportOptions = {
 export const describeForeignItems = (paths: readonly string[]): string =>
   `a list in the input omits ${formatNames(paths)}, and the history does not show that an import wrote them as its items`;
 
-/** The heap that applying a planned change takes, as measured on Node 20. */
+/** The heap that applying a planned change takes, as measured on Node 26. */
 const bytesPerChange = 130;
 
 export async function planImport(

@@ -62,9 +62,16 @@ export function setChecked<Key, Value>(map: Map<Key, Value>, key: Key, value: Va
 /** V8 joins strings by linking them, which takes this much of the heap for each piece. */
 export const bytesPerStringPiece = 32;
 
-/** Call this before code that rebuilds `text` around each `separator`. @throws MemoryError */
-export function checkMemoryForSplices(text: string | Buffer, separator: string): void {
+/** Replacing a part of a string adds the piece before it and the replacement. */
+export const bytesPerSplice = 2 * bytesPerStringPiece;
+
+export function countOccurrences(text: string | Buffer, separator: string): number {
   let count = 0;
   for (let at = text.indexOf(separator); at >= 0; at = text.indexOf(separator, at + 1)) count++;
-  checkMemory(count * 2 * bytesPerStringPiece);
+  return count;
+}
+
+/** Call this before code that rebuilds `text` around each `separator`. @throws MemoryError */
+export function checkMemoryForSplices(text: string | Buffer, separator: string): void {
+  checkMemory(countOccurrences(text, separator) * bytesPerSplice);
 }

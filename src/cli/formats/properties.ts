@@ -1,12 +1,12 @@
 // Java's `.properties` format, with Spring's `#---` between documents. Keys keep their dots.
 import { Properties, type PropertiesNode, type PropertyNode } from 'properties-file/parser';
 import { limits } from '../../base/index.ts';
-import { checkMemory } from '../files/memory-check.ts';
+import { bytesPerSplice, checkMemory, countOccurrences } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { isMarker } from './export-markers.ts';
 import { encodeText, InputError, tooManyKeysError } from './format.ts';
 
-/** The heap that the library takes for a line, as measured on Node 20. */
+/** The heap that the library takes for a line, as measured on Node 26. */
 const bytesPerLine = 400;
 
 /** Checks the limits before the library builds its nodes, which cannot be interrupted. */
@@ -15,7 +15,8 @@ function checkSize(text: string, collector: DocumentCollector): void {
   const keyStart = /^(?<!\\\n)[ \t\f]*(?!DOOZER_EXPORT_)[^\s#!]/gm;
   for (const { index } of collector.documentNumber === null ? text.matchAll(keyStart) : [])
     if (++keyCount > limits.importKeysMax) throw tooManyKeysError(index);
-  checkMemory(collector.lineAt(text.length) * bytesPerLine + text.length);
+  const escapeBytes = countOccurrences(text, '\\') * bytesPerSplice;
+  checkMemory(collector.lineAt(text.length) * bytesPerLine + escapeBytes + text.length);
 }
 
 export function parseProperties(text: string, collector: DocumentCollector): void {

@@ -12,7 +12,7 @@ import {
   withDepthCheck,
 } from './format.ts';
 
-/** The most heap that the library takes for a token, as measured on Node 20. */
+/** The most heap that the library takes for a token, as measured on Node 26. */
 const bytesPerToken = 900;
 
 /** Unbounded repetition would overflow the stack of the regular expression. */

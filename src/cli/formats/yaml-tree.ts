@@ -2,11 +2,23 @@
 import { CST, type Document, Lexer, type Parser } from 'yaml';
 import { limits } from '../../base/index.ts';
 import { readYaml, textScalars } from '../../core/documents/yaml-syntax/index.ts';
-import { bytesPerStringPiece, checkMemory } from '../files/memory-check.ts';
+import {
+  bytesPerSplice,
+  bytesPerStringPiece,
+  checkMemory,
+  countOccurrences,
+} from '../files/memory-check.ts';
 import { tooDeepError, tooManyKeysError } from './format.ts';
 
-/** The heap that the library takes, as measured on Node 20. */
-const heapBytes = { scalar: 150, pair: 40, collection: 320, flowItem: 400, keyMin: 400 };
+/** The heap that the library takes, as measured on Node 26. */
+const heapBytes = {
+  scalar: 150,
+  scalarLine: 200,
+  pair: 40,
+  collection: 320,
+  flowItem: 400,
+  keyMin: 400,
+};
 
 /** V8 copies a string up to this length, here with its quotes, instead of linking its pieces. */
 const copiedLengthMax = 14;
@@ -18,6 +30,13 @@ function measureNode(token: CST.Token | null | undefined): number {
     return (
       heapBytes.scalar + Math.max(0, token.source.length - copiedLengthMax) * bytesPerStringPiece
     );
+  if (CST.isScalar(token)) {
+    // The library splits a scalar into its lines, and replaces each pair of single quotes.
+    const quoteCount =
+      token.type === 'single-quoted-scalar' ? countOccurrences(token.source, "''") : 0;
+    const lineBytes = countOccurrences(token.source, '\n') * heapBytes.scalarLine;
+    return heapBytes.scalar + lineBytes + quoteCount * bytesPerSplice;
+  }
   if (!CST.isCollection(token)) return heapBytes.scalar;
   let bytes = heapBytes.collection;
   for (const { key, sep, value } of token.items)
