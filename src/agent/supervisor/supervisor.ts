@@ -60,6 +60,9 @@ const pollIntervalMs = 100;
 const heartbeatIntervalMs = 500;
 /** A second stop request is a duplicate unless it arrives at least this long after the first. */
 const duplicateStopMs = 500;
+/** How long a stopped run waits for the reader of its output, and how long after a signal during that wait. */
+const stoppedDrainMs = 10_000;
+const interruptedDrainMs = 500;
 
 /** Connects the decisions of `RunLoop` to this machine's processes and files, and to the cluster. */
 export class Supervisor {
@@ -83,6 +86,8 @@ export class Supervisor {
   #loop: RunLoop | null = null;
   #data: DataSync | null = null;
   #stopRequestedAtMs: number | null = null;
+  /** The wait for the reader of the output, once the program has ended. */
+  #drain: { endMs: number; readonly giveUp: () => void } | null = null;
   #pollCount = 0;
   #heartbeatAtMs = Number.NEGATIVE_INFINITY;
   #isFinished = false;
@@ -153,10 +158,11 @@ export class Supervisor {
   /** Stops the run gracefully. A second call stops it immediately. */
   stop(): void {
     // The terminal and an intermediate shell may both deliver the same Ctrl-C.
+    const isFirst = this.#stopRequestedAtMs === null;
     this.#stopRequestedAtMs ??= performance.now();
-    if (performance.now() - this.#stopRequestedAtMs > duplicateStopMs) {
-      this.#loop?.dispatch({ kind: 'expedite' });
-    }
+    const isRepeated = performance.now() - this.#stopRequestedAtMs > duplicateStopMs;
+    if (isRepeated) this.#loop?.dispatch({ kind: 'expedite' });
+    if (isFirst || isRepeated) this.#limitDrain(interruptedDrainMs);
     this.#plan.runDirectory.writeFirstLine('order', 'stop');
     this.#readInputs();
   }
@@ -169,7 +175,9 @@ export class Supervisor {
     }).catch(crashSupervisor);
     await Promise.all([this.#cluster?.close(), this.#variables?.close()]);
     this.#leaseWatchdog.kill();
-    await this.#output.close();
+    const givenUp = Promise.withResolvers<void>();
+    this.#drain = { endMs: Number.POSITIVE_INFINITY, giveUp: givenUp.resolve };
+    await this.#output.close(givenUp.promise);
     clearInterval(timer);
     removeAliveFile(this.#plan.runDirectory);
     const state = status === configErrorStatus ? 'misconfigured' : 'ended';
@@ -316,9 +324,18 @@ export class Supervisor {
     return this.#stopRequestedAtMs === null ? readOrder(this.#plan.runDirectory) : 'stop';
   }
 
+  /** Gives the reader at most `ms` more, if the run waits for it. */
+  #limitDrain(ms: number): void {
+    const drain = this.#drain;
+    if (drain === null) return;
+    drain.endMs = Math.min(drain.endMs, performance.now() + ms);
+    if (performance.now() >= drain.endMs) drain.giveUp();
+  }
+
   #poll(): void {
     this.#stallDetector.tick();
     this.#readInputs();
+    if (this.#drain !== null && this.#readOrder() === 'stop') this.#limitDrain(stoppedDrainMs);
     this.#output.poll();
     this.#pollCount += 1;
     // Go by time, not by count: on a busy machine, five polls can take as long as the watchdog's

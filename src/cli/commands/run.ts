@@ -1,7 +1,6 @@
-import { realpathSync, write } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { findClusterProblem, findRunProblem } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import {
@@ -34,6 +33,7 @@ import { parseEnvOption, warnAboutNodeOptions } from '../run/env-option.ts';
 import { parseDataOptions, parseUnsavedWait } from '../run/kept.ts';
 import { forgetRun, printLogs, signalProgram } from '../run/manage.ts';
 import type { RunContext, RunOptions } from '../run/options.ts';
+import { OwnStreams } from '../run/own-streams.ts';
 import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
 import { formatRunState, formatRunStatus } from '../run/screen.ts';
@@ -160,8 +160,7 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
   if (!isSuccessor() && !isSupervised(runDirectory)) runDirectory.writeFirstLine('order', 'run');
   await execInitShell(restartCommand);
   if (!isSuccessor()) warnAboutNodeOptions(context);
-  // Not process.stdout, which would block this process on a stopped terminal.
-  const print = promisify(write);
+  const streams = new OwnStreams();
   let releaseSignals = (): void => undefined;
   const ended = await supervise(
     {
@@ -182,8 +181,7 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
       clusterEnv: cluster.env,
       data,
       restartCommand: hasProcFileSystem && !isRestartedExternally() ? restartCommand : null,
-      print: async (bytes, stream) =>
-        (await print(stream === 'stdout' ? 1 : 2, bytes)).bytesWritten,
+      print: streams.print,
     },
     (stop) => {
       // Closing the terminal must not stop a supervised program.
@@ -196,7 +194,10 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
       if (!(error instanceof ClusterError)) throw error;
       throw new CliError(`Error: ${error.message}`);
     })
-    .finally(() => releaseSignals());
+    .finally(() => {
+      releaseSignals();
+      streams.abandon();
+    });
   if (ended !== null) return ended;
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;

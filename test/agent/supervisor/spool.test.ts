@@ -124,7 +124,7 @@ it('gives up on a stalled reader at exit', async () => {
     () => {},
   );
   write('stdout', 'never read\n');
-  await printer.close(50);
+  expect(await printer.close(Promise.resolve())).toBe(false);
   expect(printer.printedOffsets).toEqual({ stdout: 0, stderr: 0 });
 });
 
@@ -133,7 +133,7 @@ it('waits for a reader that pauses at exit @slow', async () => {
   const printLate = (bytes) => new Promise((resolve) => setTimeout(resolve, 1500, bytes.length));
   const printer = new Printer(reader, printLate, () => {});
   write('stdout', 'late\n');
-  await printer.close();
+  expect(await printer.close(new Promise(() => {}))).toBe(true);
   expect(printer.printedOffsets).toEqual({ stdout: 5, stderr: 0 });
 });
 

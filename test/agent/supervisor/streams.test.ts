@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { lastLines } from '../../../src/agent/supervisor/index.ts';
@@ -99,6 +100,37 @@ it('does not block the program while nothing reads the output', async () => {
   child.kill();
   await exit;
   expect(withoutNotes(said.output) === numbers(500_000)).toBe(true);
+});
+
+/** Starts a run whose output is not read, and resolves once its program has exited for good. */
+async function finishUnread() {
+  const run = createTestRun();
+  const started = run.start(['sh', '-c', 'seq 500000; exit 78']);
+  started.child.stdout.pause();
+  const hasEnded = () => lastLines(run.folder).some((line) => line.includes('status 78'));
+  await until(() => run.now() !== null && hasEnded(), 'the exit');
+  return { run, ...started };
+}
+
+it('waits for a reader that starts long after the exit', async () => {
+  const { child, exit, said } = await finishUnread();
+  // This exceeds the wait of a run that is being stopped.
+  await sleep(11_000);
+  child.stdout.resume();
+  expect((await exit).code).toBe(78);
+  expect([withoutNotes(said.output) === numbers(500_000), said.errors]).toEqual([true, '']);
+});
+
+it.each(['a signal', '--stop'])('says what it drops if %s ends that wait', async (how) => {
+  const { child, run, said } = await finishUnread();
+  const exited = once(child, 'exit');
+  if (how === '--stop') expect((await run.doozer('--stop', 'web').exit).code).toBe(0);
+  else child.kill();
+  expect(await exited).toEqual([78, null]);
+  const dropped = /^doozer: up to \d{7} bytes of stdout were dropped/;
+  await until(() => dropped.test(said.errors), 'the message');
+  expect(lastLines(run.folder).at(-1)).toMatch(dropped);
+  child.stdout.resume();
 });
 
 it.runIf(canHideProc)('delivers output and detects a taken port without /proc', async () => {

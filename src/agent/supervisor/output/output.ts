@@ -8,7 +8,7 @@ import { findProcessByArgument, isAlive } from '../processes.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { trySpawn } from '../try-spawn.ts';
 import { formatCheckpoint, readCheckpoint } from './checkpoint.ts';
-import { OutputLineReader, type Spools } from './line-reader.ts';
+import { notePrefix, OutputLineReader, type Spools } from './line-reader.ts';
 import { OutputLog } from './log.ts';
 import { type Print, Printer } from './printer.ts';
 import { startRelay } from './relay.ts';
@@ -25,6 +25,8 @@ const pollMs = 10;
 const settleMs = 300;
 /** The minimum interval between two warnings about a full disk. */
 const diskNoteMs = 60_000;
+/** How long the report of dropped output may take, because its reader may be the stalled one. */
+const dropNoteMs = 500;
 
 export class ProgramOutput {
   readonly #runDirectory: RunDirectory;
@@ -34,6 +36,7 @@ export class ProgramOutput {
   readonly #spoolReaderForLog: OutputLineReader;
   readonly #spoolReaderForPrinter: OutputLineReader;
   readonly #printer: Printer;
+  readonly #print: Print;
   readonly #saveCheckpoint: () => void;
   readonly #preallocatedAtMs = new Map<string, number>();
   /**
@@ -48,6 +51,7 @@ export class ProgramOutput {
     this.#runDirectory = runDirectory;
     this.#relayTitlePrefix = `relay-${runDirectory.processMarker().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
+    this.#print = print;
     this.#log = new OutputLog(runDirectory.path, runDirectory.writer);
     const checkpoint = readCheckpoint(runDirectory);
     const [stdout, stderr] = [
@@ -144,12 +148,25 @@ export class ProgramOutput {
     this.poll();
   }
 
-  /** Prints the rest, for as long as the printer waits for its reader. */
-  async close(): Promise<void> {
+  /** Prints the rest. Once `givenUp` resolves, it reports what is left instead. */
+  async close(givenUp: Promise<unknown>): Promise<void> {
     this.poll();
-    await this.#printer.close();
+    if (!(await this.#printer.close(givenUp))) await this.#reportDropped();
     this.poll();
     for (const stream of streams) this.#spools[stream].close();
+  }
+
+  async #reportDropped(): Promise<void> {
+    const counts = streams.flatMap((stream) => {
+      const bytes = this.#spools[stream].endOffset - this.#printer.printedOffsets[stream];
+      return bytes > 0 ? [`${bytes} bytes of ${stream}`] : [];
+    });
+    if (counts.length === 0) return;
+    // The reader may have part of the chunk that was being written.
+    const text = `up to ${counts.join(' and ')} were dropped because they were not read before the stop; "doozer run --logs ${this.#runDirectory.name}" has the last lines`;
+    this.#spoolReaderForLog.addSupervisorMessage(text);
+    const printing = this.#print(Buffer.from(`${notePrefix}${text}\n`), 'stderr').catch(() => 0);
+    await Promise.race([printing, sleep(dropNoteMs, undefined, { ref: false })]);
   }
 
   async #inheritedRelaysExited(signal: AbortSignal): Promise<void> {

@@ -8,8 +8,6 @@ export type Print = (bytes: Uint8Array, stream: Stream) => Promise<number>;
 
 /** The longest delay before retrying a write to a full pipe. */
 const retryMsMax = 50;
-/** At exit, the reader has this long to accept the rest. */
-const drainMsMax = 10_000;
 
 /** Prints one chunk at a time, so lines stay whole when both streams go to the same place. */
 export class Printer {
@@ -41,11 +39,12 @@ export class Printer {
     return this.#currentFlush;
   }
 
-  /** Flushes for up to `waitMs`, then stops printing. */
-  async close(waitMs = drainMsMax): Promise<void> {
+  /** Flushes unless `givenUp` resolves first, then stops printing. Returns true if it has flushed. */
+  async close(givenUp: Promise<unknown>): Promise<boolean> {
     const done = this.flush().then(() => this.flush());
-    await Promise.race([done, sleep(waitMs, undefined, { ref: false })]);
+    const isFlushed = await Promise.race([done.then(() => true), givenUp.then(() => false)]);
     this.#isClosed = true;
+    return isFlushed;
   }
 
   async #printAll(): Promise<void> {
