@@ -50,6 +50,7 @@ export { decodeName, encodeName } from './names.ts';
 export type { Namespace } from './namespace.ts';
 export type { InstanceOptions, Registration } from './services/registration.ts';
 export { validateInstance } from './services/registration.ts';
+export { streamWithReloads } from './services/reloading-stream.ts';
 export type { Service, ServiceOptions } from './services/service.ts';
 export { applyServiceChange, pickByWeight, toServiceFile } from './services/service.ts';
 export type { Shard, ShardTask, ShareOptions } from './share/types.ts';

@@ -1,5 +1,10 @@
 import { ClusterError, formatEpoch } from '../../base/index.ts';
-import { type Client, type ListingOrEvent, streamChanges } from '../../client/index.ts';
+import {
+  type Client,
+  type ListingOrEvent,
+  streamChanges,
+  streamWithReloads,
+} from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { type ClusterOptions, stayConnected } from '../registration/index.ts';
@@ -44,14 +49,19 @@ async function watchTable(
     id: lineage?.clusterId ?? '',
     epoch: lineage === null ? '' : formatEpoch(lineage),
   });
-  const feed = async (glob: string, apply: (change: ListingOrEvent) => void): Promise<void> => {
-    for await (const changes of streamChanges(client, glob, { signal })) {
-      for (const change of changes) apply(change);
-    }
+  const feed = async (
+    stream: AsyncIterable<readonly ListingOrEvent[]>,
+    apply: (change: ListingOrEvent) => void,
+  ): Promise<void> => {
+    for await (const changes of stream) for (const change of changes) apply(change);
   };
+  const readServices = (until: AbortSignal) =>
+    streamChanges(client, '/service/**', { signal: until });
   const all = [
-    feed('/service/**', (change) => table.applyServices(change)),
-    feed('/route/*', (change) => table.applyRoutes(change)),
+    feed(streamWithReloads(readServices, table, clock, signal), (change) =>
+      table.applyServices(change),
+    ),
+    feed(streamChanges(client, '/route/*', { signal }), (change) => table.applyRoutes(change)),
     confirmPeriodically(table, clock, client, signal),
   ];
   try {

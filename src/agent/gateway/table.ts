@@ -20,6 +20,7 @@ import {
   type Route,
   type ServiceFile,
   ServiceTable,
+  TableReloads,
   wildcardLabel,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
@@ -55,6 +56,7 @@ export class GatewayTable implements ServiceDirectory {
   readonly #errors: InternalErrors;
   #services: ServiceTable;
   #registrations: Registrations;
+  readonly #reloads = new TableReloads();
   readonly #inherited = new InheritedFiles();
   /** True if the table has followed another cluster or epoch before. */
   #hasSwitched = false;
@@ -97,6 +99,15 @@ export class GatewayTable implements ServiceDirectory {
 
   get isLoaded(): boolean {
     return this.#isLoaded;
+  }
+
+  get hasIgnoredFiles(): boolean {
+    return this.#services.hasIgnoredFiles;
+  }
+
+  /** Returns true if the caller must list the services again. */
+  takeReload(): boolean {
+    return this.#reloads.takeReload(this.#services, this.#deps.clock.now());
   }
 
   get cluster(): TableCluster | null {

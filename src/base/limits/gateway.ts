@@ -4,8 +4,12 @@ import { kib, mib } from './units.ts';
 export const gatewayLimits = {
   /** The size of a service instance's file. A larger one is ignored. */
   serviceFileBytesMax: 16 * kib,
-  /** Instance files that a gateway or client tracks. Further ones are ignored. */
+  /** Instance files that a gateway or client tracks. Further ones are ignored until there is room. */
   serviceFilesMax: 200_000,
+  /** How often a table that has ignored files checks for room. */
+  serviceRoomCheckMs: 1000,
+  /** The least time between two listings that fetch such files, because each reads the whole registry. */
+  serviceReloadMs: 60_000,
   /**
    * DNS connections over TCP per address, and their idle timeout. At the limit, the longest idle
    * one is closed.

@@ -10,6 +10,7 @@ import {
   type ServiceFile,
   ServiceTable,
   serviceDirectory,
+  TableReloads,
 } from '../../core/services/index.ts';
 import { offAbort, onAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
@@ -25,6 +26,7 @@ import {
 } from '../data/changes.ts';
 import type { EventOptions, WaitOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
+import { streamWithReloads } from './reloading-stream.ts';
 
 /**
  * A live view of the instances of one service. While the cluster is unreachable, it keeps the last
@@ -118,13 +120,14 @@ export async function followService(
     // Remove the listener, because the signal may outlive many services.
     onAbort(followed.closeSignal, () => offAbort(each, close));
   }
-  const read = () =>
+  const readOnce = (signal: AbortSignal) =>
     streamChanges(
       client,
       `${serviceDirectory(name)}/*`,
-      { signal: followed.closeSignal },
+      { signal },
       deps.connections.outage.waitForEnd,
     );
+  const read = () => streamWithReloads(readOnce, followed, deps.clock, followed.closeSignal);
   const all = read();
   const first = await all.next().catch((error: unknown) => {
     close();
@@ -145,6 +148,7 @@ class FollowedService implements Service {
   readonly #deps: ServiceDeps;
   readonly #tag: string | null;
   readonly #table = new ServiceTable();
+  readonly #reloads = new TableReloads();
   readonly #closeController = new AbortController();
   #changeNotifier = new AbortController();
   /** The error that has stopped the updates, or `null` if the last read succeeded. */
@@ -159,6 +163,14 @@ class FollowedService implements Service {
 
   get closeSignal(): AbortSignal {
     return this.#closeController.signal;
+  }
+
+  get hasIgnoredFiles(): boolean {
+    return this.#table.hasIgnoredFiles;
+  }
+
+  takeReload(): boolean {
+    return this.#reloads.takeReload(this.#table, this.#deps.clock.now());
   }
 
   get endpoints(): readonly Endpoint[] {

@@ -42,6 +42,7 @@ export {
   toServiceName,
   weightFile,
 } from './names.ts';
+export { TableReloads } from './reloads.ts';
 export type { HostRoutes, Route } from './routes.ts';
 export {
   anyHost,

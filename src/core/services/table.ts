@@ -102,6 +102,7 @@ export class ServiceTable {
   readonly #errors: Pick<InternalErrors, 'report'> | null;
   #fileCount = 0;
   #fileBytes = 0;
+  #hasIgnoredFiles = false;
 
   /**
    * @param errors  receives any exception thrown while parsing a file. The file is then ignored.
@@ -115,9 +116,19 @@ export class ServiceTable {
     for (const [name, { instancesById }] of this.#services) if (instancesById.size > 0) yield name;
   }
 
-  /** The number of stored files. New files beyond `limits.serviceFilesMax` are dropped. */
+  /** The number of stored files. New files beyond `limits.serviceFilesMax` are ignored. */
   get fileCount(): number {
     return this.#fileCount;
+  }
+
+  /** True if the table has been too full for a file since it was last listed. See `TableReloads`. */
+  get hasIgnoredFiles(): boolean {
+    return this.#hasIgnoredFiles;
+  }
+
+  /** Call before setting all files again. */
+  forgetIgnoredFiles(): void {
+    this.#hasIgnoredFiles = false;
   }
 
   /** The estimated memory of the table, and of the lists that its readers derive from it. */
@@ -130,6 +141,7 @@ export class ServiceTable {
    * services whose endpoints may have changed.
    */
   replace(files: Iterable<ServiceFile>, nowMs: number): Set<string> {
+    this.forgetIgnoredFiles();
     const changed = new Set<string>();
     const present = new Set<string>();
     for (const file of files) {
@@ -160,7 +172,10 @@ export class ServiceTable {
     }
     const replaced = isWeight ? service.weightFilesById.get(id) : known?.file;
     if (replaced !== undefined) this.#count(replaced, -1);
-    else if (this.#fileCount >= limits.serviceFilesMax) return null;
+    else if (this.#fileCount >= limits.serviceFilesMax) {
+      this.#hasIgnoredFiles = true;
+      return null;
+    }
     this.#count(file, 1);
     this.#services.set(name, service);
     if (isWeight) service.weightFilesById.set(id, file);

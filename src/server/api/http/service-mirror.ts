@@ -1,7 +1,7 @@
 import { type InternalErrors, limits, must, nextRevision } from '../../../base/index.ts';
 import type { CatalogSource } from '../../../core/catalog/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
-import { ServiceTable, servicesDirectory } from '../../../core/services/index.ts';
+import { ServiceTable, servicesDirectory, TableReloads } from '../../../core/services/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import { WorkQueue } from '../../../io/catalog/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
@@ -27,6 +27,7 @@ const pollMs = 5;
 export class ServiceMirror implements CatalogSource {
   readonly #deps: Deps;
   #table = new ServiceTable();
+  readonly #reloads = new TableReloads();
   #isLoaded = false;
   /** Why the last load or watch ended, if the table was too large. */
   #refusal: ServicesTooLargeError | null = null;
@@ -71,6 +72,7 @@ export class ServiceMirror implements CatalogSource {
     const endMs = clock.now() + limits.requestTimeoutMs;
     while (node.isServing() && clock.now() < endMs) {
       if (this.#followAbortController === null) this.#start();
+      else this.#reloadIfRoom();
       if (this.#subscription?.isDelayed === false) return true;
       await pause(clock, pollMs);
       if (this.#refusal !== null) throw this.#refusal;
@@ -102,6 +104,11 @@ export class ServiceMirror implements CatalogSource {
     new WorkQueue(this.#deps.clock)
       .run(this.#loadThenWatch(reservation, signal))
       .catch(this.#onError);
+  }
+
+  #reloadIfRoom(): void {
+    if (this.#subscription === null) return;
+    if (this.#reloads.takeReload(this.#table, this.#deps.clock.now())) this.#start();
   }
 
   /** Queries that are being evaluated still read the table, so it is only marked as unusable. */
@@ -161,6 +168,7 @@ export class ServiceMirror implements CatalogSource {
           else this.#deleteAndExpireFallbacks(path);
           reservation.resize(this.#table.bytes);
           onChange();
+          this.#reloadIfRoom();
         } catch (error) {
           this.#onError(error);
         }

@@ -1,6 +1,6 @@
 import { type InternalErrors, limits } from '../../../../base/index.ts';
 import type { Path } from '../../../../core/paths/index.ts';
-import { ServiceTable, servicesDirectory } from '../../../../core/services/index.ts';
+import { ServiceTable, servicesDirectory, TableReloads } from '../../../../core/services/index.ts';
 import type { Event, Scan, View } from '../../../../core/tree/index.ts';
 import type { TableReservation } from '../../rpc/index.ts';
 
@@ -14,6 +14,7 @@ export class ServiceCache {
   readonly #reservation: TableReservation;
   /** The changed files, each with the body that was last written to it, if that is small. */
   #changedBodyByPath = new Map<Path, Uint8Array | null>();
+  readonly #reloads = new TableReloads();
   #isLoaded = false;
 
   constructor(errors: InternalErrors, reservation: TableReservation) {
@@ -49,6 +50,7 @@ export class ServiceCache {
       }
       yield scanStepsPerParse;
     }
+    if (this.#reloads.takeReload(table, nowMs)) yield* this.#load(view);
     return table;
   }
 
