@@ -71,7 +71,7 @@ export { base64Key, toExportText } from './export-format.ts';
 export { showFileName } from './file-name.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
-export { isLocalHostName, isLoopback } from './hosts.ts';
+export { isClaimableHostName, isLocalHostName, isLoopback, toHostName } from './hosts.ts';
 export type {
   BootNumber,
   Brand,

@@ -8,5 +8,5 @@ export {
   isWildcard,
   stripHostBrackets,
 } from './host-port.ts';
-export { listLocalAddresses, listReachableAddresses } from './local-addresses.ts';
+export { listLocalAddresses, listMachineNames, listReachableAddresses } from './local-addresses.ts';
 export { followOwnAddress, identifyMachineAt } from './own-address.ts';

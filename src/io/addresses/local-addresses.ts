@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net';
-import { networkInterfaces } from 'node:os';
+import { hostname, networkInterfaces } from 'node:os';
 import { formatHostPort, getAddressHost, getAddressPort, isWildcard } from './host-port.ts';
 
 /**
@@ -11,6 +11,18 @@ export const listLocalAddresses = (): string[] =>
     .flatMap((candidate) => candidate ?? [])
     .filter(({ internal, address }) => !internal && !/^(fe80:|169[.]254[.])/i.test(address))
     .map(({ address }) => address);
+
+/** Returns this machine's host name in lower case, also without its domain and as mDNS announces it. */
+export function listMachineNames(): string[] {
+  try {
+    const name = hostname().toLowerCase();
+    const label = name.replace(/\..*/, '');
+    return [name, label, `${label}.local`];
+  } catch {
+    // A sandbox may deny the system call.
+    return [];
+  }
+}
 
 /**
  * Returns the addresses at which other machines can reach a listener on `address`. A wildcard

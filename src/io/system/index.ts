@@ -14,6 +14,7 @@ export {
   isLoopback,
   isWildcard,
   listLocalAddresses,
+  listMachineNames,
   listReachableAddresses,
   stripHostBrackets,
 } from '../addresses/index.ts';

@@ -1,5 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { ClusterError, diagnoseSecret, getAdvice, must } from '../../base/index.ts';
+import {
+  ClusterError,
+  diagnoseSecret,
+  getAdvice,
+  isClaimableHostName,
+  must,
+  toHostName,
+} from '../../base/index.ts';
 import { forwardAbort, onAbort } from '../../io/async/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import {
@@ -7,6 +14,7 @@ import {
   getAddressPort,
   isWildcard,
   LogOutput,
+  listMachineNames,
   openFilesMax,
   PortBinder,
   type ProcessLogger,
@@ -470,7 +478,14 @@ class RunningDaemon implements Daemon {
     const webPort = () => (this.webAddress === null ? null : getAddressPort(this.webAddress));
     // etcd clients dial the advertised URL from the member list, often without credentials.
     const advertised = listUrlHosts(this.#options.etcdAdvertisedUrls ?? []);
-    return { ...browsers, hosts: [...browsers.hosts, ...advertised], program, webPort };
+    return { ...browsers, hosts: [...this.#hostNames, ...advertised], program, webPort };
+  }
+
+  /** The names of `--allow-host`, and those names of this node that a port on loopback would reject. */
+  get #hostNames(): readonly string[] {
+    const { browsers, listen } = this.#options;
+    const own = [...listMachineNames(), ...[listen, this.address].map(toHostName)];
+    return [...(browsers?.hosts ?? []), ...own.filter(isClaimableHostName)];
   }
 
   /** Starts an instance that stops when the address changes. A change during the start repeats it. */
@@ -608,7 +623,7 @@ class RunningDaemon implements Daemon {
         clock: systemClock(),
         logger: this.#logger,
         nodeAddress: () => this.address,
-        allowedHosts: this.#options.browsers?.hosts ?? [],
+        allowedHosts: this.#hostNames,
         allowsEditing: webEdit,
         saveSeconds: this.#environment?.logWriteSeconds ?? null,
         limiter: this.#connectionLimiter,

@@ -1,15 +1,27 @@
 import type { IncomingMessage } from 'node:http';
-import { getAdvice, isLocalHostName, type ServerProgram } from '../../../base/index.ts';
+import {
+  getAdvice,
+  isClaimableHostName,
+  isLocalHostName,
+  type ServerProgram,
+  toHostName,
+} from '../../../base/index.ts';
 import { Problem } from './problem.ts';
 import { authChallengeHeaders } from './session.ts';
 
+/** Decides which host names a request without a secret may use at one port. */
+export type HostRules = {
+  /** Host names of this node. */
+  readonly hosts: readonly string[];
+  /** True if the port listens on loopback, so that the local network must not reach it. */
+  readonly isOnLoopback?: boolean;
+};
+
 /** The origins and host names that the operator allows in addition to the safe defaults. */
-export type BrowserRules = {
+export type BrowserRules = HostRules & {
   readonly program?: ServerProgram | undefined;
   /** Origins whose pages may send requests, such as `https://app.example`. */
   readonly origins: readonly string[];
-  /** Host names of this node. */
-  readonly hosts: readonly string[];
   /**
    * The port of this node's web view, whose pages may send requests, or `null` if it is disabled.
    */
@@ -54,11 +66,12 @@ const stripPort = (host: string): string => host.replace(/:[0-9]*$/, '');
 /** Returns why a request without a secret may not use `host`, or `null` if it may. This prevents DNS rebinding. */
 export function getHostRefusal(
   host: string,
-  allowed: readonly string[],
+  { hosts, isOnLoopback }: HostRules,
   option = '--allow-host',
 ): string | null {
-  const name = stripPort(host.toLowerCase()).replace(/\.$/, '');
-  if (isLocalHostName(host) || allowed.includes(name) || allowed.includes('*')) return null;
+  const name = toHostName(host);
+  if (hosts.includes(name) || hosts.includes('*')) return null;
+  if (isLocalHostName(host) && !(isOnLoopback && isClaimableHostName(host))) return null;
   const reason = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
   return `Refused: ${reason}; to allow it, start the nodes with ${option}`;
 }
@@ -69,8 +82,8 @@ export function getHostRefusal(
  *
  * @throws Problem for any other name, with an authentication challenge if the cluster has a secret.
  */
-export function checkHost(host: string, { hosts }: BrowserRules, guarded: boolean): void {
-  const refusal = getHostRefusal(host, hosts);
+export function checkHost(host: string, rules: HostRules, guarded: boolean): void {
+  const refusal = getHostRefusal(host, rules);
   if (refusal === null) return;
   const options = guarded ? { status: 401, headers: authChallengeHeaders } : {};
   throw new Problem('ERR_ACCESS_DENIED', refusal, options);

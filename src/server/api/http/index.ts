@@ -5,7 +5,7 @@
 // and only status 504 means that a write may have been applied.
 // `RequestPipeline` and `SocketMemory` put the HTTP/1 requests of every port on the memory account.
 export { discardBody, readBody, receiveBody } from './body.ts';
-export { type BrowserRules, checkOrigin, getHostRefusal } from './browsers.ts';
+export { type BrowserRules, checkOrigin, getHostRefusal, type HostRules } from './browsers.ts';
 export { type ConnectionRejection, HttpApi, isApiPath, sendProblem } from './http-api.ts';
 export { MeteredResponse, RequestPipeline } from './pipeline.ts';
 export { Problem } from './problem.ts';

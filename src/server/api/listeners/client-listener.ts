@@ -1,7 +1,7 @@
 import type { Server as HttpServer, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import type { PortBinder } from '../../../io/system/index.ts';
+import { getAddressHost, isLoopback, type PortBinder } from '../../../io/system/index.ts';
 import { MemberCertificates } from '../../../io/tls/index.ts';
 import { parsePurpose, purposeHeader } from '../../../protocol/native/index.ts';
 import { type BrowserRules, HttpApi, isApiPath } from '../http/index.ts';
@@ -66,7 +66,10 @@ export class ClientListener {
       server,
       clock,
       extractSecret: (request) => extractSecret(server, request),
-      browserRules: deps.browserRules ?? { origins: [], hosts: [], webPort: () => null },
+      browserRules: {
+        ...(deps.browserRules ?? { origins: [], hosts: [], webPort: () => null }),
+        isOnLoopback: isLoopback(getAddressHost(deps.address)),
+      },
       admitClient: (socket) => this.#port.admitClient(socket),
     });
     const getConnectionCounts = () => this.#port.stats();

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { toHostName } from '../../../../src/base/index.ts';
+import { getHostRefusal } from '../../../../src/server/api/http/index.ts';
 import { until } from '../../../support/until.ts';
 import { realClock, ServedNode } from '../listeners/support/served.ts';
 import { basic } from '../listeners/support/web.ts';
@@ -53,15 +55,8 @@ test('without a secret, accepts only host names that an attacker cannot register
   const status = async (host: string) =>
     (await sendRequest(served, 'GET /v1/tree/', { headers: { host } })).status;
   for (const host of [
-    ...[
-      '127.0.0.1:8046',
-      '[::1]:8046',
-      'localhost',
-      'node-1:8046',
-      'db.local',
-      'Config.Example:80',
-    ],
-    ...['doozer.prod.svc', 'a.internal', 'doozer.prod.svc.cluster.local.'],
+    ...['127.0.0.1:8046', '[::1]:8046', '[::1]', 'localhost', 'LocalHost.:1', 'a.localhost'],
+    ...['Config.Example:80', 'doozer.prod.svc', 'a.internal'],
   ]) {
     expect(await status(host), host).toBe(200);
   }
@@ -69,6 +64,16 @@ test('without a secret, accepts only host names that an attacker cannot register
     expect(await status(host), host).toBe(403);
   }
 });
+
+test.each(['evil', 'evil.:8046', 'Evil.Local:8046', 'doozer.prod.svc.cluster.local.'])(
+  'accepts the name %s on loopback only if it is listed',
+  async (host) => {
+    const served = await ServedNode.open({ browserRules: browsers });
+    expect((await sendRequest(served, 'PUT /v1/tree/a', { headers: { host } })).status).toBe(403);
+    expect(getHostRefusal(host, { hosts: [toHostName(host)], isOnLoopback: true })).toBeNull();
+    expect(getHostRefusal(host, { hosts: [], isOnLoopback: false })).toBeNull();
+  },
+);
 
 test('accepts a secret as Bearer or Basic, and then any host name', async () => {
   const served = await ServedNode.open({ secrets: { rw: 'w:1', ro: 'r' } });

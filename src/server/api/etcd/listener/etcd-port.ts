@@ -2,7 +2,9 @@ import type { Socket } from 'node:net';
 import { internalError } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
 import {
+  getAddressHost,
   type HttpRequestHead,
+  isLoopback,
   type PortBinder,
   sendText,
   type TextResponse,
@@ -103,7 +105,7 @@ export class EtcdPort {
     this.#etcd = etcd;
     const gateway = new JsonGateway({
       server,
-      browsers: browserRules,
+      browsers: { ...browserRules, isOnLoopback: isLoopback(getAddressHost(deps.address)) },
       admitSocket: this.#admitJson,
     });
     const monitoringHandlers = new Map(probes.handlerByPath);

@@ -73,7 +73,7 @@ export class JsonGateway {
       ? null
       : getHostRefusal(
           host,
-          this.#deps.browsers.hosts,
+          this.#deps.browsers,
           getAdvice(this.#deps.browsers.program).etcdHostOption,
         );
     if (refusal !== null) return void sendJsonError(response, denied(refusal));

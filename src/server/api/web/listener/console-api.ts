@@ -2,7 +2,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
-import { type ConnectionRejection, discardBody, HttpApi } from '../../http/index.ts';
+import {
+  type ConnectionRejection,
+  discardBody,
+  type HostRules,
+  HttpApi,
+} from '../../http/index.ts';
 import { authenticateRequest, extractSecret } from '../../listeners/index.ts';
 import type { Server } from '../../rpc/index.ts';
 
@@ -12,7 +17,7 @@ export const consoleApiPath = '/$api';
 export type ConsoleApiDeps = {
   readonly server: Server;
   readonly clock: Clock;
-  readonly allowedHosts: readonly string[];
+  readonly hostRules: HostRules;
   readonly admitClient: (socket: Socket) => ConnectionRejection | null;
 };
 
@@ -34,12 +39,12 @@ export class ConsoleApi {
 
   constructor(deps: ConsoleApiDeps) {
     this.#deps = deps;
-    const { server, clock, allowedHosts, admitClient } = deps;
+    const { server, clock, hostRules, admitClient } = deps;
     this.#api = new HttpApi({
       server,
       clock,
       extractSecret: (request) => extractSecret(server, request),
-      browserRules: { origins: [], hosts: allowedHosts, webPort: () => null },
+      browserRules: { ...hostRules, origins: [], webPort: () => null },
       admitClient,
       isWebView: true,
     });

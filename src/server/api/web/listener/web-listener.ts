@@ -16,9 +16,14 @@ import {
   type View,
 } from '../../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
-import { type PortBinder, sendText } from '../../../../io/system/index.ts';
+import {
+  getAddressHost,
+  isLoopback,
+  type PortBinder,
+  sendText,
+} from '../../../../io/system/index.ts';
 import type { NodeStatus } from '../../../node/index.ts';
-import { getHostRefusal, parseTarget } from '../../http/index.ts';
+import { getHostRefusal, type HostRules, parseTarget } from '../../http/index.ts';
 import type { Metrics } from '../../listeners/index.ts';
 import {
   authenticateMetricsRequest,
@@ -60,7 +65,7 @@ export type WebListenerDeps = {
   readonly nodeAddress: () => string;
   /** The time taken to make a log batch durable, for a chart. Omitted if it is not measured. */
   readonly saveSeconds?: HistogramView | null;
-  /** The names given with `--allow-host`, under which a node without secrets may also be accessed. */
+  /** The node's own names and those of `--allow-host`, under which a node without secrets may also be accessed. */
   readonly allowedHosts?: readonly string[];
   readonly allowsEditing?: boolean;
   /** The connection limiter, shared with the node's main port. */
@@ -125,10 +130,10 @@ export class WebListener {
       limiter,
       tls,
     });
-    const { allowsEditing = false, allowedHosts = [] } = deps;
+    const { allowsEditing = false } = deps;
     const admitClient = (socket: Socket) => this.#port.admitClient(socket);
     this.#consoleApi = allowsEditing
-      ? new ConsoleApi({ server, clock, allowedHosts, admitClient })
+      ? new ConsoleApi({ server, clock, hostRules: this.#hostRules, admitClient })
       : null;
     const httpServer = createHttpServer({
       clock,
@@ -186,8 +191,13 @@ export class WebListener {
    * needs this check against DNS rebinding, because an attacker's page does not know the secret.
    */
   #getHostRefusal(request: IncomingMessage): string | null {
-    const { allowedHosts = [], server } = this.#deps;
-    return server.requiresSecret ? null : getHostRefusal(parseTarget(request).host, allowedHosts);
+    if (this.#deps.server.requiresSecret) return null;
+    return getHostRefusal(parseTarget(request).host, this.#hostRules);
+  }
+
+  get #hostRules(): HostRules {
+    const { address, allowedHosts = [] } = this.#deps;
+    return { hosts: allowedHosts, isOnLoopback: isLoopback(getAddressHost(address)) };
   }
 
   /** An offer is the page's only request with a body, apart from its writes. */
