@@ -1,15 +1,33 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Registry } from 'prom-client';
-import { type InternalErrors, isLocalHostName, limits } from '../../base/index.ts';
+import {
+  type InternalErrors,
+  isClaimableHostName,
+  isLocalHostName,
+  limits,
+  toHostName,
+} from '../../base/index.ts';
 import { CatalogError, isCatalogPath, parseCatalogQuery } from '../../core/catalog/index.ts';
 import { listedToJson } from '../../core/services/index.ts';
 import { CatalogServer } from '../../io/catalog/index.ts';
-import { getBoundAddress, listenOn, sendText, systemClock } from '../../io/system/index.ts';
+import {
+  getBoundAddress,
+  listenOn,
+  listMachineNames,
+  sendText,
+  systemClock,
+} from '../../io/system/index.ts';
+import { type ClientPolicy, createClientPolicy } from './proxy/client-policy.ts';
 import { hopName } from './proxy/head.ts';
 import type { GatewayTable } from './table.ts';
 
 /** A load balancer checks at least twice in this time. */
 const pollWindowMs = 60_000;
+
+/** The paths besides the catalog that show the registry. */
+const tablePaths: readonly string[] = ['/services', '/inherited'];
+const hostRefusal = 'The Host header must be an IP address or localhost.\n';
+const isLoopbackClient = createClientPolicy();
 
 /** The admin port, which serves health checks, metrics, the service table and the catalog. */
 export class AdminPort {
@@ -17,11 +35,18 @@ export class AdminPort {
   readonly #table: GatewayTable;
   readonly #registry: Registry;
   readonly #catalog: CatalogServer;
+  readonly #mayReadRegistry: ClientPolicy;
   /** The times of the last two successful responses to `/readyz`. */
   #readyAtMs: readonly number[] = [];
   #isStopping = false;
 
-  constructor(table: GatewayTable, registry: Registry, errors: InternalErrors) {
+  constructor(
+    table: GatewayTable,
+    registry: Registry,
+    errors: InternalErrors,
+    mayReadRegistry = isLoopbackClient,
+  ) {
+    this.#mayReadRegistry = mayReadRegistry;
     this.#table = table;
     this.#registry = registry;
     const clock = systemClock();
@@ -77,10 +102,11 @@ export class AdminPort {
       );
     }
     // Prevents DNS rebinding, which would let any web page read this port.
-    if (!isLocalHostName(headers.host ?? '')) {
-      return sendText(response, 403, 'The Host header must be an IP address or localhost.\n');
-    }
+    if (!isLocalHostName(headers.host ?? '')) return sendText(response, 403, hostRefusal);
     const [path = '', query = ''] = url.split(/\?(.*)/s);
+    const showsRegistry = isCatalogPath(path) || tablePaths.includes(path);
+    const refusal = showsRegistry ? this.#getRegistryRefusal(request) : null;
+    if (refusal !== null) return sendText(response, 403, refusal);
     if (isCatalogPath(path)) return this.#sendCatalog(response, method, path, query);
     if (method !== 'GET' && method !== 'HEAD') return sendText(response, 405, '');
     switch (path) {
@@ -97,6 +123,19 @@ export class AdminPort {
       default:
         return sendText(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
     }
+  }
+
+  /** The gateway has read the registry with its own secret, and the client has shown none. */
+  #getRegistryRefusal({ headers, socket }: IncomingMessage): string | null {
+    const { remoteAddress = '' } = socket;
+    if (!this.#mayReadRegistry(remoteAddress, headers))
+      return 'This client may not read the registry: to allow it, start the gateway with --admin-clients loopback --admin-clients NETWORK.\n';
+    const host = headers.host ?? '';
+    const mayBeRebound =
+      isClaimableHostName(host) &&
+      isLoopbackClient(remoteAddress, {}) &&
+      !listMachineNames().includes(toHostName(host));
+    return mayBeRebound ? hostRefusal : null;
   }
 
   #sendReadiness(response: ServerResponse): void {

@@ -1,6 +1,7 @@
 import { limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
+import { getAddressHost, isLoopback } from '../../io/system/index.ts';
 import { type ProbeResult, probePort } from './probe-port.ts';
 import type { GatewayTable } from './table.ts';
 
@@ -46,9 +47,14 @@ export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Prom
 }
 
 function logInherited({ adminAddress, logger, table }: OutageDeps): void {
+  const host = getAddressHost(adminAddress);
+  // By default, only a loopback client may read these files.
+  const source = isLoopback(host)
+    ? ''
+    : `--interface ${host.startsWith('[') ? '::1' : '127.0.0.1'} `;
   logger.error(
     { files: table.inherited.size, examples: [...table.inherited.keys()].slice(0, 3) },
-    `the cluster was founded again and lacks routes or static instances of the earlier one, which the gateway keeps using; put them back with: curl -s http://${adminAddress}/inherited | doozer import /`,
+    `the cluster was founded again and lacks routes or static instances of the earlier one, which the gateway keeps using; put them back with: curl -s ${source}http://${adminAddress}/inherited | doozer import /`,
   );
 }
 

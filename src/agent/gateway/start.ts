@@ -9,7 +9,7 @@ import { DnsServer } from './dns.ts';
 import { createRegistry, type Metric } from './metrics.ts';
 import { handleOutages } from './outage.ts';
 import { AccessLog } from './proxy/access-log.ts';
-import { createImplicitRoutePolicy } from './proxy/implicit.ts';
+import { createClientPolicy } from './proxy/client-policy.ts';
 import { proxyMetrics } from './proxy/metrics.ts';
 import { HttpProxy } from './proxy/proxy.ts';
 import { trustedProxyTest } from './proxy/trust.ts';
@@ -31,7 +31,7 @@ export type GatewayOptions = {
   readonly trustedProxies: readonly string[];
   /**
    * The values of `--implicit`: the clients that may reach a service by name without a route.
-   * Default: private addresses.
+   * Default: loopback.
    */
   readonly implicitRouteClients?: readonly string[];
   /** The file for the access log, or `-` for standard output. Default: no access log. */
@@ -45,6 +45,8 @@ export type GatewayOptions = {
   readonly tableFile: string;
   /** The HOST:PORT of the admin port. */
   readonly adminAddress: string;
+  /** The values of `--admin-clients`: the clients that may read the registry there. Default: loopback. */
+  readonly adminClients?: readonly string[];
   /** Use a free port on the same host if `admin` is in use. */
   readonly allowsAdminPortFallback?: boolean;
   /** How long a stop fails `/readyz` first. Default: `limits.proxyUnreadyMs` if that is polled. */
@@ -73,7 +75,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const errors = new InternalErrors({ clock, logger });
   const table = new GatewayTable({ clock, logger, errors, domain });
   const isTrustedProxy = trustedProxyTest(options.trustedProxies);
-  const allowsImplicitRoute = createImplicitRoutePolicy(options.implicitRouteClients);
+  const allowsImplicitRoute = createClientPolicy(options.implicitRouteClients);
+  const mayReadRegistry = createClientPolicy(options.adminClients, '--admin-clients');
   const { accessLog: logPath = null } = options;
   const accessLog = logPath === null ? null : new AccessLog(logPath, logger);
   const certificates = options.tls && new CertificateSet(options.tls.certificates, clock, logger);
@@ -96,7 +99,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
     errors,
   });
   const metrics = [...gatewayMetrics(table, dns, errors), ...proxyMetrics(proxy)];
-  const admin = new AdminPort(table, createRegistry(metrics), errors);
+  const admin = new AdminPort(table, createRegistry(metrics), errors, mayReadRegistry);
   const stopped = new AbortController();
   const file = new TableFile(options.tableFile, clock, logger);
   const stop = async (): Promise<void> => {

@@ -24,6 +24,7 @@ type GatewayOptions = {
   readonly domain?: string;
   readonly drain?: string;
   readonly admin?: string;
+  readonly adminClients: readonly string[];
 };
 
 export const gateway: Action<GatewayOptions> = async ({
@@ -46,6 +47,7 @@ export const gateway: Action<GatewayOptions> = async ({
     answersWithOneAddress: options.dnsOneAddress === true,
     tableFile: options.table ?? defaultTableFile(terminal.env),
     adminAddress,
+    adminClients: options.adminClients,
     allowsAdminPortFallback: options.admin === undefined,
     drainMs: parseOptionalDuration(options.drain, '--drain', { minMs: 0, maxMs: 3_600_000 }),
     domain: parseDomain(options.domain ?? 'doozer'),

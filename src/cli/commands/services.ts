@@ -56,7 +56,7 @@ async function loadServices(context: Context, service: string | undefined): Prom
   } catch (error) {
     if (!(error instanceof ClusterError) || error.retry === 'never') throw error;
     const admin = context.options.admin ?? defaultAdminAddress;
-    const answer = await fetchGatewayTable(admin);
+    const answer = await fetchGatewayTable(context, admin);
     if (answer === null) throw error;
     const age = answer.ageMs === null ? 'before it started' : `${formatElapsed(answer.ageMs)} ago`;
     context.printNotice(
@@ -67,9 +67,10 @@ async function loadServices(context: Context, service: string | undefined): Prom
 }
 
 /** The cluster does not know which instances the gateways hold. */
-async function describeHolds({ options }: Context, service: string): Promise<string> {
+async function describeHolds(context: Context, service: string): Promise<string> {
+  const { options } = context;
   const admin = options.admin ?? defaultAdminAddress;
-  const table = await fetchGatewayTable(admin);
+  const table = await fetchGatewayTable(context, admin);
   if (table === null && options.admin === undefined)
     return 'a gateway may still use an instance whose registration has expired; to check, run this command on its machine';
   if (table === null) return `the gateway at ${admin} does not respond`;
@@ -92,11 +93,14 @@ async function readServices(client: Client, service: string | undefined): Promis
 
 /** Fetches the gateway's service table, or returns `null` if that fails. */
 async function fetchGatewayTable(
+  { printNotice }: Context,
   admin: string,
 ): Promise<{ readonly ageMs: number | null; readonly services: Services } | null> {
   try {
     const signal = AbortSignal.timeout(gatewayTimeoutMs);
     const answer = await fetch(`http://${admin}/services`, { signal, redirect: 'error' });
+    if (answer.status === 403)
+      printNotice(`doozer: the gateway at ${admin} refuses this client; see its --admin-clients`);
     if (!answer.ok) return null;
     const { ageMs, services: listed } = (await answer.json()) as GatewayTable;
     const all = Object.entries(listed).map(

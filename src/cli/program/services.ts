@@ -186,6 +186,12 @@ gives all its clients its own address, so never allow that address. If one runs 
       'how long a stopping gateway keeps serving while /readyz fails (default 5s if /readyz is being polled, otherwise 0)',
     )
     .addOption(adminOption)
+    .option(
+      '--admin-clients <clients>',
+      'clients that may read the services and the catalog at --admin, with the values of --implicit; probes and metrics are open to all',
+      collect,
+      [],
+    )
     .addHelpText('after', formatExamples(['doozer gateway --listen 127.0.0.1:8080']))
     .action(act(async () => (await import('../commands/gateway.ts')).gateway));
 }

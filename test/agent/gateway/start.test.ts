@@ -2,6 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { request } from 'node:http';
+import { hostname } from 'node:os';
 import { afterAll, expect, test } from 'vitest';
 import { type Gateway, startGateway } from '../../../src/agent/gateway/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
@@ -107,6 +108,34 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
   await poll(strict, 'spy.local').toMatch(rejected);
   expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);
   expect(await get(usual.admin, '/services')).toMatch(/^200 .*"spy"/);
+});
+
+test('the admin port shows the registry only to its clients, and probes and metrics to all', async () => {
+  const { address } = await testNodes.start('3');
+  const [usual, remote] = await Promise.all([
+    started(address),
+    started(address, { adminClients: ['10.1.0.0/16'] }),
+  ]);
+  for (const { admin } of [usual, remote])
+    await expect.poll(() => get(admin, '/readyz')).toBe('200 ready\n');
+  const forwarded = async (path) =>
+    (await fetch(`http://${usual.admin}${path}`, { headers: { 'x-forwarded-for': '10.1.0.1' } }))
+      .status;
+  for (const path of ['/services', '/inherited', '/v1/catalog/services', '/v1/agent/self']) {
+    expect(await get(usual.admin, path)).toMatch(/^200 /);
+    expect(await get(usual.admin, path, hostname().split('.')[0])).toMatch(/^200 /);
+    expect(await get(remote.admin, path)).toMatch(/^403 .*--admin-clients/);
+    expect(await forwarded(path)).toBe(403);
+    for (const host of ['evil', 'evil.local'])
+      expect(await get(usual.admin, path, host)).toMatch(/^403 The Host/);
+  }
+  for (const path of ['/livez', '/readyz', '/metrics']) {
+    expect(await get(remote.admin, path, 'gateway')).toMatch(/^200 /);
+    expect(await forwarded(path)).toBe(200);
+  }
+  await expect(started(address, { adminClients: ['lan'] })).rejects.toThrow(
+    'Invalid --admin-clients "lan"',
+  );
 });
 
 test('falls back to a free admin port only if the port is the default', async () => {

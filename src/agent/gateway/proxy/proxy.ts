@@ -9,6 +9,7 @@ import type { CertificateSet } from '../certificates.ts';
 import type { probePort } from '../probe-port.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
 import type { AccessEntry, AccessLog } from './access-log.ts';
+import { type ClientPolicy, createClientPolicy } from './client-policy.ts';
 import { ProxyRequestCounts, unnamedService } from './counts.ts';
 import { Exchange } from './exchange.ts';
 import {
@@ -18,7 +19,6 @@ import {
   type RequestHead,
 } from './head.ts';
 import { type RequestOrigin, usesHttps } from './headers.ts';
-import { createImplicitRoutePolicy, type ImplicitRoutePolicy } from './implicit.ts';
 import { rejectRequest, rejectSocket, writeAndClose } from './reject.ts';
 import { httpsRedirect, stripPrefix } from './route-options.ts';
 import { createProxyServer, type ParserError, rejectMalformed } from './server.ts';
@@ -41,7 +41,7 @@ export type ProxyDeps = {
    * Which requests may reach a service by name (NAME.localhost or NAME.service.DOMAIN) without a
    * route. Default: those from loopback addresses.
    */
-  readonly allowsImplicitRoute?: ImplicitRoutePolicy;
+  readonly allowsImplicitRoute?: ClientPolicy;
   readonly accessLog?: Pick<AccessLog, 'add' | 'droppedLineCount'> | null;
   /** Returns the key for sticky cookies, which all gateways share and clients do not know. */
   readonly cookieKey?: () => string;
@@ -65,7 +65,7 @@ export class HttpProxy {
   readonly #deps: ProxyDeps;
   readonly #timeouts: ProxyTimeouts;
   readonly #errors: InternalErrors;
-  readonly #allowsImplicitRoute: ImplicitRoutePolicy;
+  readonly #allowsImplicitRoute: ClientPolicy;
   readonly #services: ProxiedServices;
   readonly #servers = new Set<Server>();
   /** Client sockets that were upgraded to another protocol. */
@@ -85,7 +85,7 @@ export class HttpProxy {
   constructor(deps: ProxyDeps) {
     this.#deps = deps;
     this.#errors = deps.errors ?? new InternalErrors(deps);
-    this.#allowsImplicitRoute = deps.allowsImplicitRoute ?? createImplicitRoutePolicy();
+    this.#allowsImplicitRoute = deps.allowsImplicitRoute ?? createClientPolicy();
     this.#timeouts = proxyTimeouts(deps.timeouts);
     this.#cookies = new StickyCookies(deps.cookieKey ?? (() => ''));
     const { clock, directory, logger, random = Math.random } = deps;

@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { createImplicitRoutePolicy } from '../../../../src/agent/gateway/proxy/implicit.ts';
+import { createClientPolicy } from '../../../../src/agent/gateway/proxy/client-policy.ts';
 import { trustedProxyTest } from '../../../../src/agent/gateway/proxy/trust.ts';
 import { instance, sendRaw, sendRequest, startProxy } from './support/proxied.ts';
 
-const allows = (values, address, headers = {}) =>
-  createImplicitRoutePolicy(values)(address, headers);
+const allows = (values, address, headers = {}) => createClientPolicy(values)(address, headers);
 
 it('allows only loopback clients by default, because a TCP load balancer has a private address', () => {
   for (const address of ['127.0.0.1', '::1']) expect(allows([], address)).toBe(true);
@@ -69,13 +68,9 @@ it('the set of clients that may use implicit service names can be narrowed, wide
 
 it('rejects invalid values of --implicit', () => {
   for (const value of ['', 'privat', '10.0.0.0/33', 'constructor']) {
-    expect(() => createImplicitRoutePolicy([value])).toThrow(
-      `Invalid --implicit "${value}": expected`,
-    );
+    expect(() => createClientPolicy([value])).toThrow(`Invalid --implicit "${value}": expected`);
   }
-  expect(() => createImplicitRoutePolicy(['private', 'none'])).toThrow(
-    'Cannot combine --implicit none',
-  );
+  expect(() => createClientPolicy(['private', 'none'])).toThrow('Cannot combine --implicit none');
 });
 
 it('does not route NAME.localhost or NAME.service.DOMAIN for an outside client, whatever form the request has', async () => {

@@ -1,10 +1,11 @@
-// Decides which clients may reach a service without a route, as NAME.localhost or NAME.service.DOMAIN.
+// Decides which clients may use what is private by default: the implicit names of services, and the
+// registry on the admin port.
 import type { IncomingHttpHeaders } from 'node:http';
 import { ClusterError } from '../../../base/index.ts';
 import { addressHeaders, isForwarded } from './headers.ts';
 import { createNetworkTest } from './trust.ts';
 
-export type ImplicitRoutePolicy = (address: string, headers: IncomingHttpHeaders) => boolean;
+export type ClientPolicy = (address: string, headers: IncomingHttpHeaders) => boolean;
 
 const loopback = ['127.0.0.0/8', '::1'];
 const namedNetworks = new Map([
@@ -24,18 +25,21 @@ const namedNetworks = new Map([
 ]);
 
 /**
- * Creates the policy for the values of `--implicit`. A forwarded request is allowed only if its
+ * Creates the policy for the values of `option`. A forwarded request is allowed only if its
  * forwarding headers name the client and every address in them is allowed. The headers can only
  * restrict access, so they are honoured even from untrusted peers.
  * @throws ERR_BAD_ARGUMENT
  */
-export function createImplicitRoutePolicy(values: readonly string[] = []): ImplicitRoutePolicy {
+export function createClientPolicy(
+  values: readonly string[] = [],
+  option = '--implicit',
+): ClientPolicy {
   const exclusive = values.find((value) => value === 'all' || value === 'none');
   if (exclusive !== undefined) {
     if (values.every((value) => value === exclusive)) return () => exclusive === 'all';
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot combine --implicit ${exclusive} with other values`,
+      `Cannot combine ${option} ${exclusive} with other values`,
     );
   }
   const isAllowed = createNetworkTest(
@@ -43,7 +47,7 @@ export function createImplicitRoutePolicy(values: readonly string[] = []): Impli
       (value) => namedNetworks.get(value) ?? value,
     ),
     (text) =>
-      `Invalid --implicit "${text}": expected loopback, private, none, all, an IP address or a network such as 10.1.0.0/16`,
+      `Invalid ${option} "${text}": expected loopback, private, none, all, an IP address or a network such as 10.1.0.0/16`,
   );
   return (address, headers) => {
     if (!isAllowed(address)) return false;
