@@ -57,20 +57,37 @@ export async function protectDirectory(
     // Without this file, the directory may be another program's.
     if (!(await disk.exists(dataDirNames.identity))) return;
     await tightenModes(disk.name);
-    const backup = { mark: securityMarks.backup, isOn: options.backup !== undefined };
-    for (const { isOn, mark } of [...listProtections(options), backup]) {
-      if (!isOn || (await disk.exists(mark))) continue;
-      await (await disk.open(mark, 'create'))?.close();
-      await disk.syncDirectory('');
-    }
-    if (options.isBackupOff && (await forgetBackup(disk)))
+    for (const { isOn, mark } of listProtections(options)) if (isOn) await setMark(disk, mark);
+  } catch (error) {
+    logger.error(
+      { error: errorMessage(error) },
+      'cannot record whether this node has a secret and TLS; the next start tries again',
+    );
+  }
+}
+
+/** Call once the node has started, because a start that its backup settings prevent has had no backup. */
+export async function recordBackup(
+  disk: Disk,
+  options: DaemonOptions,
+  logger: Logger,
+): Promise<void> {
+  try {
+    if (options.backup) await setMark(disk, securityMarks.backup);
+    else if (options.isBackupOff && (await forgetBackup(disk)))
       logger.error({}, 'the backup is turned off, so this node no longer writes to its store');
   } catch (error) {
     logger.error(
       { error: errorMessage(error) },
-      'cannot record whether this node has a secret, TLS and a backup; the next start tries again',
+      'cannot record whether this node has a backup; the next start tries again',
     );
   }
+}
+
+async function setMark(disk: Disk, mark: string): Promise<void> {
+  if (await disk.exists(mark)) return;
+  await (await disk.open(mark, 'create'))?.close();
+  await disk.syncDirectory('');
 }
 
 /** Lets the node start without a backup. Returns true if it had one. */

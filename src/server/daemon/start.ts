@@ -41,7 +41,7 @@ import { type BudgetedOptions, withMemoryBudget } from './budget.ts';
 import { findClusterName } from './cluster-name.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
-import { protectDirectory, rejectLostProtection } from './directory-protection.ts';
+import { protectDirectory, recordBackup, rejectLostProtection } from './directory-protection.ts';
 import { explainFullDisk } from './directory-sizes.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
@@ -574,6 +574,7 @@ class RunningDaemon implements Daemon {
     const instance = await starting.finally(() => loading.stop());
     // A new node has only now taken its directory.
     await protect();
+    if (lockedDisk) await recordBackup(lockedDisk, this.#options, this.#logger);
     onInstanceStarted?.(instance.node.id);
     return instance;
   }

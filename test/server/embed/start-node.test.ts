@@ -93,6 +93,8 @@ describe('an embedded node', () => {
     await (await startNode({ data })).stop();
     // A node with data does not need the store to start.
     await (await startNode({ data, backup: { store, keyFile } })).stop();
+    await expectRejection({}, '"backup: false"');
+    await (await startNode({ data, backup: false })).stop();
   });
 
   test('also reports what it was waiting for when it logs to standard error @slow', async () => {
