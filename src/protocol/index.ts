@@ -89,11 +89,18 @@ export type {
 export { decodePeerProof, encodePeerProof, proofBytes } from './peer/proof.ts';
 export {
   decodeKnownStarts,
+  decodeRevertRecord,
   decodeStartsReport,
+  emptyRevertRecord,
   encodeKnownStarts,
+  encodeRevertRecord,
   encodeStartsReport,
   type KnownStarts,
   type NodeStart,
+  type RevertRecord,
+  type RevertReport,
+  type Reverts,
+  revertReportVersion,
   type StartsReport,
 } from './peer/starts.ts';
 export { Reader } from './reader.ts';

@@ -63,7 +63,7 @@ describe('completion', () => {
     ['doozer -a ', []],
     ['doozer --frob ', []],
     ['doozer set /a ', []],
-    ['doozerd ', ['check', 'new-epoch', 'restore']],
+    ['doozerd ', ['check', 'new-epoch', 'read', 'restore']],
     ['doozerd new-epoch --y', ['--yes']],
     ['doozerd --data-dir ', [':folders']],
     ['doozerd --tlscert ', [':files']],

@@ -7,6 +7,7 @@ import {
   decodePeerFrame,
   decodePeerHello,
   decodePeerProof,
+  decodeRevertRecord,
   decodeSnapshotMeta,
   decodeStartsReport,
   encodeEntry,
@@ -15,6 +16,7 @@ import {
   encodePeerFrame,
   encodePeerHello,
   encodePeerProof,
+  encodeRevertRecord,
   encodeSnapshotMeta,
   encodeStartsReport,
 } from '../../src/protocol/index.ts';
@@ -64,6 +66,7 @@ export const codecs: Record<string, Codec> = {
   'peer-frame': codec(encodePeerFrame, decodePeerFrame),
   starts: codec(encodeStartsReport, decodeStartsReport),
   'known-starts': codec(encodeKnownStarts, decodeKnownStarts),
+  'revert-record': codec(encodeRevertRecord, decodeRevertRecord),
   'client-hello': codec(encodeClientHello, decodeClientHello),
   'server-hello': codec(encodeServerHello, decodeServerHello),
   requests: codec(

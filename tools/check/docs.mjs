@@ -110,7 +110,7 @@ function checkNames() {
       const [, command] = /(?:^|[|$] ?|- )doozer (?:-\w+ \S+ )*([a-z][a-z-]+)\b/.exec(words) ?? [];
       if (command !== undefined && command !== 'help' && !doozer.includes(`.SS ${command}`))
         fault(page, `doozer has no command "${command}"`);
-      const [, options] = /(?:^|\$ )doozerd ((?!check|new-epoch)[^#>]*)/.exec(words) ?? [];
+      const [, options] = /(?:^|\$ )doozerd ((?!check|read|new-epoch)[^#>]*)/.exec(words) ?? [];
       for (const option of allMatches(options ?? '', /(?:^| )--?([a-z][a-z-]*)/g)) {
         if (!isOption(doozerd, option)) fault(page, `doozerd has no option -${option}`);
       }

@@ -113,6 +113,11 @@ export const storageLimits = {
    */
   startConfirmMs: 1000,
   /**
+   * After it learns of a revert, a node discards no entry until it has followed a leader for this
+   * long. The histories have met by then, and the outvoted one has been set aside.
+   */
+  revertSettleMs: 60_000,
+  /**
    * The most unconfirmed entries that a restarted node examines, which it does without yielding. With
    * more of them, it serves no local read until it has a leader.
    */

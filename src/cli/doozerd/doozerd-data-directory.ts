@@ -1,5 +1,11 @@
 // `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
-import { ClusterError, formatByteSize, formatEpoch, formatShellCommand } from '../../base/index.ts';
+import {
+  anyIndex,
+  ClusterError,
+  formatByteSize,
+  formatEpoch,
+  formatShellCommand,
+} from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
 import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import { CliError } from '../output/cli-error.ts';
@@ -216,8 +222,10 @@ function formatReport(report: DataDirReport): string {
   }
   if (vows !== null) {
     const { term, votedFor, boot, suspect } = vows;
-    const suspectNote = suspect === null ? '' : `, suspect up to ${formatPosition(suspect)}`;
-    lines.push(['state', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${suspectNote}`]);
+    lines.push([
+      'state',
+      `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${describeSuspect(suspect)}`,
+    ]);
   }
   if (last !== null) lines.push(['log', `through ${formatPosition(last)}`]);
   for (const { path, bytes, from, to } of report.segments) {
@@ -247,6 +255,13 @@ function formatReport(report: DataDirReport): string {
   }
   if (report.remedy !== null) lines.push(['remedy', report.remedy]);
   return formatLines(lines);
+}
+
+function describeSuspect(suspect: DataDirReport['last']): string {
+  if (suspect === null) return '';
+  return suspect.index === anyIndex
+    ? `, may lack entries up to term ${suspect.term} because a data directory was reverted or copied`
+    : `, suspect up to ${formatPosition(suspect)}`;
 }
 
 const formatPosition = ({

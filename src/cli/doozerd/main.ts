@@ -74,7 +74,7 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
 
 /** Sets V8's flags for the commands that handle as much data as a node. */
 async function prepareHeap(command: string, beforeChange: () => void): Promise<void> {
-  if (!['check', 'new-epoch', 'restore', 'copier'].includes(command)) return;
+  if (!['check', 'read', 'new-epoch', 'restore', 'copier'].includes(command)) return;
   const daemon = await import('../../server/daemon/index.ts');
   daemon.fitHeapToHiddenLimit(beforeChange);
   // A restore passes as many values through the process as a busy node does.
@@ -129,6 +129,7 @@ async function dispatch(
       exit = await (await load())({ ...line, options, terminal });
     });
   act('check', async () => (await import('./doozerd-data-directory.ts')).runCheck);
+  act('read', async () => (await import('./read.ts')).runRead);
   act('new-epoch', async () => (await import('./doozerd-data-directory.ts')).runNewEpoch);
   act('restore', async () => (await import('./restore.ts')).runRestore);
   const subcommand = findSubcommand(program, argv[0] ?? '');

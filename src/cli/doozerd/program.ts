@@ -117,6 +117,20 @@ Exit status 0: intact. 1: damaged but usable. 2: unusable.`)
       .option('--json', 'print JSON'),
   );
 
+  program
+    .command('read')
+    .usage('[--json] [--limit N] DIR [PATH | GLOB]')
+    .summary('list the last writes in a data directory, or print its files')
+    .description(`Lists the last write of each path in a data directory, the latest last. DIR may be a copy in "aside", also while its node
+runs. With a path, it prints that file, and with a glob, the matching paths. It changes nothing.
+
+With a path or glob and --json, the output suits "doozer backup put", which writes the files that a cluster lacks.
+Exit status 0: done. 1: no file matches. 2: the directory or a value cannot be read.`)
+    .argument('[dir]')
+    .allowExcessArguments()
+    .option('--json', 'print one JSON object per line')
+    .option('--limit <n>', 'list this many writes, or all with 0 (default: 50)');
+
   recovering(
     program
       .command('new-epoch')

@@ -3,4 +3,5 @@
 export { runDoozerd as run } from '../doozerd/main.ts';
 
 export const nameCommand = ([first]: readonly string[]): string =>
-  ['copier', 'as-etcd', 'check', 'new-epoch', 'restore'].find((name) => name === first) ?? 'node';
+  ['copier', 'as-etcd', 'check', 'read', 'new-epoch', 'restore'].find((name) => name === first) ??
+  'node';

@@ -207,6 +207,9 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     ...summaryReasons(view, members, alarms),
     ...catchingUpProblems(view, members, reported).map(({ cause }) => cause),
     ...replicas.flatMap(explainUnreadyReplica),
+    ...replicas
+      .filter(({ alarms }) => alarms.some(({ name }) => name === 'writes-set-aside'))
+      .map(({ address }) => `the replica at ${address} has writes-set-aside`),
     ...explainMissingReplicas(missingReplicas),
   ];
   return {

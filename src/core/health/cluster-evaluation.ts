@@ -269,16 +269,20 @@ function createBlockedAlarm(
   const ifLost = areAllRunning(missing)
     ? ''
     : `; if their data directories are permanently lost, ${advice.recoverQuorum}`;
-  return {
-    name: 'no-leader',
-    cause: `the cluster has no leader: ${cause}`,
-    next:
-      count < needed
-        ? `${moved}${next}${ifLost}`
-        : `an election takes about a second; check again: ${advice.showStatus}`,
-    forMs: null,
-  };
+  const alarm = { name: 'no-leader', cause: `the cluster has no leader: ${cause}`, forMs: null };
+  // A node raises this alarm once an election is overdue. Voters that may lack entries need all votes.
+  const isOverdue = view.alarms.some(({ name }) => name === 'no-leader');
+  if (count < needed || (isOverdue && missing.length > 0))
+    return { ...alarm, next: `${moved}${next}${ifLost}` };
+  const checkAgain = `an election takes about a second; check again: ${advice.showStatus}`;
+  if (!isOverdue) return { ...alarm, next: checkAgain };
+  const ifLasting = `if all voters run and this lasts a minute, check the links between them. ${adviseOnWrongDirectory(advice)}`;
+  return { ...alarm, next: `${checkAgain}; ${ifLasting}` };
 }
+
+/** Returns the advice for voters that run, but refuse each other because of their data directories. */
+const adviseOnWrongDirectory = (advice: Advice): string =>
+  `If a node runs on a snapshot or on a directory from a copy of the cluster, stop it and put its own latest directory back. If that is lost, ${advice.recoverQuorum}`;
 
 /** Routine work restarts one voter at a time. */
 const markIfRestarting = (voters: readonly MemberHealth[]): Pick<ClusterAlarm, 'isExpected'> =>

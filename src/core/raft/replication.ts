@@ -10,7 +10,7 @@ import {
   noIndex,
   previousIndex,
 } from '../../base/index.ts';
-import { entryBytes, maxIndex, minIndex } from './log.ts';
+import { comparePositions, entryBytes, maxIndex, minIndex } from './log.ts';
 import {
   acknowledgeMatched,
   hasAcknowledged,
@@ -426,12 +426,18 @@ export function onAppendRequest(
     });
     return;
   }
-  const next = m.entries.find((entry) => log.termAt(entry.index) !== entry.term);
+  const next = m.entries.find(
+    (entry) => entry.index > log.base.index && log.termAt(entry.index) !== entry.term,
+  );
   const held = next === undefined ? null : log.at(logIndex(next.index - 1));
   if (next !== undefined && held !== null && next.time < held.time) {
     // Cluster time never decreases within a log, so the leader must have a different entry at the
     // preceding index and term.
     raft.outbox.notices.push({ kind: 'committedConflict', peer: from });
+    return;
+  }
+  if (next !== undefined && isLogContested(raft) && hasCommandFrom(raft, next.index)) {
+    raft.outbox.notices.push({ kind: 'contestedConflict', peer: from });
     return;
   }
   for (const entry of m.entries) appendOrKeep(raft, entry);
@@ -460,6 +466,16 @@ export function conflictsWithCommitted(
   if (index > commitIndex)
     return term < must(log.termAt(commitIndex), 'the commit index must be within the log');
   return log.termAt(index) !== term;
+}
+
+/** Returns true if the log may have acknowledged entries that the leader lacks. */
+export const isLogContested = ({ contestedAfter, log }: RaftState): boolean =>
+  contestedAfter !== null && comparePositions(log.last, contestedAfter) > 0;
+
+function hasCommandFrom({ log }: RaftState, index: LogIndex): boolean {
+  for (let i = index; i <= log.lastIndex; i = nextIndex(i))
+    if (log.at(i)?.kind === 'command') return true;
+  return false;
 }
 
 function appendOrKeep(raft: RaftState, entry: Entry): void {

@@ -5,7 +5,12 @@ import { assert, nextIndex } from '../../base/index.ts';
 import { acknowledgeMatched } from './output.ts';
 import { toProbe } from './progress.ts';
 import type { Leader } from './replication.ts';
-import { commitThrough, conflictsWithCommitted, reportMembership } from './replication.ts';
+import {
+  commitThrough,
+  conflictsWithCommitted,
+  isLogContested,
+  reportMembership,
+} from './replication.ts';
 import type { RaftState } from './state.ts';
 import type { FollowerProgress, Input, Message, SnapshotMeta } from './types.ts';
 
@@ -25,7 +30,11 @@ export function onSnapshot(
     // If the log contains the snapshot's last entry, keep the entries that follow it (Raft figure
     // 13, step 6).
     if (raft.log.contains(meta)) commitThrough(raft, meta.index);
-    else installSnapshot(raft, meta);
+    else if (isLogContested(raft)) {
+      // A snapshot does not show whether its history includes this log.
+      raft.outbox.notices.push({ kind: 'contestedConflict', peer: from });
+      return;
+    } else installSnapshot(raft, meta);
   }
   acknowledgeMatched(raft, from, raft.commitIndex);
 }

@@ -173,6 +173,8 @@ export type RaftState = {
    * input.
    */
   reportedMembershipAt: Position | null;
+  /** See the `contested` input. */
+  contestedAfter: Position | null;
   /** This node's tree has diverged. Its log, term and vote are still valid. */
   isDiverged: boolean;
   readonly outbox: RaftOutbox;
@@ -222,6 +224,7 @@ export function createRaftState(options: RaftOptions): RaftState {
     hasReportedSoleSuspect: false,
     laggingCandidatePreVoteCount: 0,
     reportedMembershipAt: null,
+    contestedAfter: null,
     isDiverged: false,
     outbox: createOutbox(log.lastIndex),
   };

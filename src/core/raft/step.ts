@@ -99,6 +99,9 @@ function dispatch(raft: RaftState, input: Input): void {
     case 'membershipReported':
       raft.reportedMembershipAt = input.membershipAt;
       return;
+    case 'contested':
+      raft.contestedAfter = input.after;
+      return;
     case 'diverged':
       return onDiverged(raft, input.isDiverged);
   }

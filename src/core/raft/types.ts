@@ -263,6 +263,11 @@ export type Input =
    * if there is none.
    */
   | { readonly kind: 'membershipReported'; readonly membershipAt: Position | null }
+  /**
+   * Reports that a revert may have made the cluster lose acknowledged entries beyond `after`, or with
+   * `null` that this log is settled. Meanwhile the node discards no such entry.
+   */
+  | { readonly kind: 'contested'; readonly after: Position | null }
   /** Reports that this node's tree has diverged or recovered. A diverged node does not campaign. */
   | { readonly kind: 'diverged'; readonly isDiverged: boolean };
 
@@ -363,6 +368,8 @@ export type Notice =
    * entries from that leader and has to start over.
    */
   | { readonly kind: 'committedConflict'; readonly peer: NodeId }
+  /** Like `committedConflict`, for entries that may have been committed. See the `contested` input. */
+  | { readonly kind: 'contestedConflict'; readonly peer: NodeId }
   /**
    * This node is the only voter and may have lost entries. No peer can tell what was lost, so the
    * node does not become leader. Emitted once.

@@ -1,4 +1,4 @@
-import type { KnownStarts } from '../../protocol/index.ts';
+import type { KnownStarts, RevertRecord } from '../../protocol/index.ts';
 
 /** Durable storage for the boot history of this node and its peers. */
 export type BootHistoryStore = {
@@ -10,4 +10,8 @@ export type BootHistoryStore = {
    * @throws ERR_DISK_FAILED, ERR_DISK_FULL
    */
   readonly save: (known: KnownStarts) => Promise<void>;
+  /** The record of reverts, as loaded at startup. */
+  readonly loadedReverts: RevertRecord;
+  /** Like `save`, but calls may overlap. They take effect in order. */
+  readonly saveReverts: (record: RevertRecord) => Promise<void>;
 };

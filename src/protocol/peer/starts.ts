@@ -1,4 +1,4 @@
-import { limits, type NodeId } from '../../base/index.ts';
+import { limits, type NodeId, noIndex, noTerm } from '../../base/index.ts';
 import {
   type BinaryCodec,
   bootNumber,
@@ -75,17 +75,44 @@ const report = fields({
   membershipAt: position,
   membership: nested(encodeMembership, decodeMembership),
 });
-const magic = 'dzs1';
-export type StartsReport = ReturnType<typeof report.read>;
+const magic = { plain: 'dzs1', withReverts: 'dzs2' };
+
+/** What a node knows of the reverts that may have made its cluster lose acknowledged entries. */
+const reverts = record({
+  /** Rises whenever a node detects one. It is 0 if there has been none. */
+  count: whole,
+  /** The entries up to this position were not affected by the latest ones. */
+  after: position,
+});
+export type Reverts = ReturnType<typeof reverts.read>;
+
+/** Follows the report from this version of the peer protocol. */
+export const revertReportVersion = 12;
+const revertReport = record({
+  reverts,
+  lastPosition: position,
+  /** The sender has participated without the confirmation of a member, which it still lacks. */
+  hasRunUnconfirmed: flag,
+});
+export type RevertReport = ReturnType<typeof revertReport.read>;
+
+export type StartsReport = ReturnType<typeof report.read> & {
+  readonly revertReport?: RevertReport;
+};
 
 export const encodeStartsReport = (it: StartsReport): Uint8Array =>
-  encode((to) => report.write(to, it, magic));
+  encode((to) => {
+    report.write(to, it, it.revertReport === undefined ? magic.plain : magic.withReverts);
+    if (it.revertReport !== undefined) revertReport.write(to, it.revertReport);
+  });
 
 /** @throws ERR_BAD_FRAME if `bytes` is not a report. */
 export const decodeStartsReport = (bytes: Uint8Array): StartsReport =>
   decode(bytes, 'a start report', (from) => {
-    from.expectMagic(magic);
-    return report.read(from);
+    const found = from.ascii(magic.plain.length);
+    if (found === magic.plain) return report.read(from);
+    if (found !== magic.withReverts) from.fail(`it does not begin with "${magic.withReverts}"`, 0);
+    return { ...report.read(from), revertReport: revertReport.read(from) };
   });
 
 /** The start history stored in a data directory. */
@@ -116,3 +143,26 @@ export const decodeKnownStarts = (bytes: Uint8Array): KnownStarts =>
       latestStartByPeer: new Map(peers.read(from).map(({ id, start }) => [id, start])),
     };
   });
+
+const revertRecord = record({
+  reverts,
+  /** True until this node's log is known to have survived the latest revert. */
+  isContested: flag,
+  /** The members that have not confirmed the latest start in which this node participated. */
+  unconfirmedBy: list(nodeId, undefined, 'u16'),
+});
+/** The record of reverts that is stored in a data directory. */
+export type RevertRecord = ReturnType<typeof revertRecord.read>;
+
+export const emptyRevertRecord: RevertRecord = {
+  reverts: { count: 0, after: { index: noIndex, term: noTerm } },
+  isContested: false,
+  unconfirmedBy: [],
+};
+
+export const encodeRevertRecord = (it: RevertRecord): Uint8Array =>
+  encode((to) => revertRecord.write(to, it));
+
+/** @throws ERR_BAD_FRAME if `bytes` is malformed. */
+export const decodeRevertRecord = (bytes: Uint8Array): RevertRecord =>
+  decode(bytes, 'the record of reverts', revertRecord.read);

@@ -14,14 +14,20 @@ import { explainMistakenDirectory } from './mistaken-directory.ts';
  *
  * @throws ERR_LOCKED if a node is using the directory; ERR_BAD_ARGUMENT if it does not exist.
  */
-export async function checkDataDirectory(
+export function checkDataDirectory(
   directory: string,
   read: (bytes: number) => void = () => undefined,
 ): Promise<DataDirReport> {
+  return readDataDirectory(directory, (disk) => checkDataDir(withReadCounter(disk, read)));
+}
+
+/** Calls `read` with a directory that no node is using. @throws like `checkDataDirectory` */
+export async function readDataDirectory<T>(
+  directory: string,
+  read: (disk: Disk) => Promise<T>,
+): Promise<T> {
   const disk = await openExistingDirectory(directory);
-  return readWhileUnlocked(resolve(directory, 'lock'), () =>
-    checkDataDir(withReadCounter(disk, read)),
-  );
+  return readWhileUnlocked(resolve(directory, 'lock'), () => read(disk));
 }
 
 function withReadCounter(disk: Disk, onRead: (bytes: number) => void): Disk {

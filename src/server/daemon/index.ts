@@ -9,6 +9,12 @@ export { fitHeapToHiddenLimit, tuneGarbageCollection } from '../../io/system/ind
 export type { EpochPlan, InitialEtcdData } from '../lifecycle/index.ts';
 export { doozerEtcdProfile } from '../lifecycle/index.ts';
 export type { DataDirReport } from '../wal/index.ts';
+export {
+  type LastWrite,
+  listLastWrites,
+  type StoredDataFile,
+  walkStoredData,
+} from '../wal/index.ts';
 export { allocateInitialMembers } from './address.ts';
 export {
   openBackupStore,
@@ -17,7 +23,11 @@ export {
   replayBackupWrites,
 } from './backup-store.ts';
 export { runCopier } from './copier-main.ts';
-export { checkDataDirectory, rejectMistakenDirectory } from './data-directory.ts';
+export {
+  checkDataDirectory,
+  readDataDirectory,
+  rejectMistakenDirectory,
+} from './data-directory.ts';
 export type { MemberProbe } from './member-probe.ts';
 export { newEpoch } from './new-epoch.ts';
 export type { Daemon, DaemonOptions, DaemonTls } from './options.ts';

@@ -597,7 +597,8 @@ class RunningDaemon implements Daemon {
           : this.#startInstance([], false, end.kind === 'restart' ? end.rejoinNote : null));
         this.#instance = instance;
         // A conflict of the data that was set aside, which may be a copy's, must not reach this cluster.
-        if (instance.node.status().id !== formerId) this.#copier?.restart();
+        const isLogSetAside = end.kind === 'restart' && end.isLogSetAside === true;
+        if (instance.node.status().id !== formerId || isLogSetAside) this.#copier?.restart();
         // `stop` was called during the start and could not see this instance.
         if (this.#stopController.signal.aborted) return await instance.stop();
         this.#web = await this.#startWeb(instance);

@@ -17,6 +17,7 @@ import type { NodeStore } from './node-store.ts';
 import { queryHealth, queryNode, scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
 import type { InstanceDeps, Listener } from './types.ts';
+import { alarmOnUnmergedCopies } from './unmerged-alarm.ts';
 
 /** Returns the dependencies of a node that do not depend on its role. */
 export const createNodeDeps = (
@@ -62,15 +63,15 @@ export type CommonParts = {
 type CommonPartsDeps = {
   readonly node: Node;
   readonly server: Server;
-  readonly log: NodeStore['log'];
+  readonly store: Pick<NodeStore, 'log' | 'unmergedCopies'>;
   readonly getLineage: () => Lineage | null;
 };
 
 /** Creates the parts that run on top of any node, and registers them. The caller starts them. */
 export function addCommonParts(
   shell: InstanceShell,
-  { env, logger }: InstanceDeps,
-  { node, server, log, getLineage }: CommonPartsDeps,
+  { address, env, logger }: InstanceDeps,
+  { node, server, store: { log, unmergedCopies }, getLineage }: CommonPartsDeps,
 ): CommonParts {
   const { clock, host } = env;
   const leftoverPruner = shell.addPart(
@@ -80,6 +81,8 @@ export function addCommonParts(
   const listener = shell.addPart(env.createListener({ server, logger }));
   if (!host) return { listener, leftoverPruner, alarmMonitor: null };
   const { alarms } = host;
+  if (unmergedCopies)
+    shell.addTask(alarmOnUnmergedCopies(unmergedCopies, { address, alarms, clock }));
   const details = new AlarmDetails({ alarms, clock, logger });
   const largestUserFinder = new LargestUserFinder({
     node,

@@ -17,9 +17,8 @@ import {
   RetentionCompactor,
   VersionRaiser,
 } from '../autopilot/index.ts';
-import { defaultNodeOptions, Node } from '../node/index.ts';
+import { defaultNodeOptions, Node, type OlderCopyPlan } from '../node/index.ts';
 import { valuesDirectory } from '../values/index.ts';
-import type { ContinuedData } from '../wal/index.ts';
 import { checkAbsentSeeds } from './bootstrap/absent-seeds.ts';
 import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap/bootstrap.ts';
@@ -37,15 +36,10 @@ import { handOver } from './hand-over.ts';
 import { createAddressExpander } from './host-names.ts';
 import { InstanceShell } from './instance-shell.ts';
 import { keepAddressCurrent } from './join/address-update.ts';
+import { assessCopy } from './join/copy-standing.ts';
 import { Joiner } from './join/joiner.ts';
 import { resolveOlderCopy } from './join/older-copy.ts';
-import {
-  confirmRemoved,
-  createRejoinNote,
-  mayClusterLackEntry,
-  PermanentRemovalError,
-} from './join/removal.ts';
-import { hasIntactData } from './leftover-pruner.ts';
+import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './join/removal.ts';
 import type { NodeStore } from './node-store.ts';
 import { scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
@@ -134,7 +128,7 @@ export class NodeInstance {
     this.#common = addCommonParts(shell, this.#deps, {
       node,
       server: this.server,
-      log: store.log,
+      store,
       getLineage,
     });
     node.onAuthChange(() => {
@@ -504,6 +498,8 @@ export class NodeInstance {
    * stopped participating and consults the other members on how to continue.
    */
   async #handleOutdatedDataDirectory(): Promise<void> {
+    // A request to attach that arrived after this node has left would add the abandoned id again.
+    await this.#joiner.awaitPendingRequest();
     const end = await resolveOlderCopy(this.#node, this.#deps, this.#lineage, this.#shell.signal);
     if (end === null || this.#shell.isEnding) return;
     if (end.kind === 'stayOut') return this.#stayOut(end.error);
@@ -511,14 +507,26 @@ export class NodeInstance {
     if (end.kind === 'leave') {
       logger.info({}, 'setting the data directory aside; rejoining under a new id');
       this.#endForRejoin(end.joinAddresses, end.lineage);
-    } else {
-      const { term, knownStarts } = end;
-      logger.error(
-        { term },
-        'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries',
-      );
-      void this.#end({ kind: 'restart' }, () => this.#store.resumeOutdatedCopy(term, knownStarts));
-    }
+    } else this.#endForResume(end);
+  }
+
+  /** Stops this instance, and prepares the next one to continue under the same id. */
+  #endForResume(plan: Extract<OlderCopyPlan, { kind: 'resume' }>): void {
+    const { term, knownStarts, reverts, isLogSetAside } = plan;
+    const lineage = isLogSetAside ? this.#lineage : null;
+    const addresses = this.#node.otherAddresses();
+    this.#deps.logger.error(
+      { term },
+      lineage === null
+        ? 'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries'
+        : 'the cluster needs this node for a quorum; setting its data aside, and continuing with an empty log',
+    );
+    void this.#end({ kind: 'restart', isLogSetAside }, async () => {
+      await this.#store.resumeOutdatedCopy(term, knownStarts, reverts);
+      if (lineage === null) return;
+      const note = createRejoinNote(this.#deps, lineage, addresses);
+      await this.#store.setLogAside({ ...note, nodeId: this.#node.id });
+    });
   }
 
   /**
@@ -533,24 +541,13 @@ export class NodeInstance {
       if (this.#lineage === null) return;
       await this.#store.setAsideForRejoin(
         createRejoinNote(this.#deps, this.#lineage, joinAddresses),
-        await this.#describeIfContinued(this.#lineage, joinAddresses),
+        await assessCopy(this.#node, this.#deps, {
+          lineage: this.#lineage,
+          addresses: joinAddresses,
+          lastRecoveredIndex: this.#lastRecoveredIndex,
+        }),
       );
     });
-  }
-
-  /** Describes this node's data if the cluster has every entry that may have been committed here. */
-  async #describeIfContinued(
-    lineage: Lineage,
-    addresses: readonly string[],
-  ): Promise<ContinuedData | undefined> {
-    const node = this.#node;
-    if (!node.isLogContinuedByPeers()) return undefined;
-    const { appliedIndex: index, appliedTerm: term } = node.view();
-    // The stored commit index lags behind, so any recovered entry may be committed.
-    const last =
-      index >= this.#lastRecoveredIndex ? { index, term } : node.status().raft.lastPosition;
-    if (await mayClusterLackEntry(this.#deps, node.id, lineage, last, addresses)) return undefined;
-    return { nodeId: node.id, lastIndex: last.index, isIntact: hasIntactData(node) };
   }
 
   /** Lets pending requests finish, and then ends with `error`. The data directory stays as it is. */

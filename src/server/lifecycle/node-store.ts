@@ -20,7 +20,7 @@ import type {
   RecoveredState,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
-import type { KnownStarts } from '../../protocol/index.ts';
+import type { KnownStarts, RevertRecord } from '../../protocol/index.ts';
 import type { ConflictRecord } from '../backup/index.ts';
 import { createMemoryStartsStore } from '../node/index.ts';
 import { Values } from '../values/index.ts';
@@ -33,6 +33,7 @@ import {
   type IntentFile,
   isDamageError,
   isUnrecoverableError,
+  listUnmergedCopies,
   openWal,
   type RejoinNote,
   rejectRebuilt,
@@ -42,6 +43,14 @@ import {
 import { createRejoinNote, generateNodeId } from './join/removal.ts';
 import { queryCluster } from './query.ts';
 import { configuredAddresses, type InstanceDeps, type InstanceOptions } from './types.ts';
+import type { UnmergedCopies } from './unmerged-alarm.ts';
+
+/** Whether the cluster has the writes of the data that a node sets aside. */
+export type CopyStanding =
+  | { readonly kind: 'continued'; readonly data: ContinuedData }
+  /** The data may have acknowledged writes that the cluster lacks. */
+  | { readonly kind: 'unmerged' }
+  | { readonly kind: 'unknown' };
 
 /** The storage of one node instance: a data directory, or memory. */
 export type NodeStore = {
@@ -69,12 +78,20 @@ export type NodeStore = {
   readonly saveConflict: (conflict: ConflictRecord | null) => Promise<void>;
   readonly clearRejoinNote: () => Promise<void>;
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
-  readonly setAsideForRejoin: (note: RejoinNote, continued?: ContinuedData) => Promise<void>;
+  readonly setAsideForRejoin: (note: RejoinNote, standing: CopyStanding) => Promise<void>;
   /**
    * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
    * See `Wal.resumeFromOutdatedCopy`.
    */
-  readonly resumeOutdatedCopy: (term: Term, known: KnownStarts) => Promise<void>;
+  readonly resumeOutdatedCopy: (
+    term: Term,
+    known: KnownStarts,
+    reverts: RevertRecord,
+  ) => Promise<void>;
+  /** See `Wal.setLogAside`. Call `stop` next. */
+  readonly setLogAside: (note: RejoinNote) => Promise<void>;
+  /** The copies in `aside/` that may have writes which the cluster lacks. */
+  readonly unmergedCopies?: UnmergedCopies;
   /** True if the directory contains data from before a removal. */
   readonly hasDataAside?: boolean;
   /** See `Wal.finishRepairs`. */
@@ -121,6 +138,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     clearRejoinNote: noop,
     setAsideForRejoin: noop,
     resumeOutdatedCopy: noop,
+    setLogAside: noop,
     stop: () => log.stop(),
   };
 }
@@ -139,7 +157,11 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
     });
     await wal.intent.permit('start');
     await checkRole(wal, options);
-    const store = { ...(await recoverOrReset(wal, deps)), hasDataAside: await hasDataAside(disk) };
+    const store = {
+      ...(await recoverOrReset(wal, deps)),
+      hasDataAside: await hasDataAside(disk),
+      unmergedCopies: { disk, paths: await listUnmergedCopies(disk) },
+    };
     await wal.monitorFiles(env.clock, (paths) => updateFileAlarm(deps, paths));
     const { seedCount, seeds = [], seedUrls } = options;
     // A majority that restored the backup would replace a silent seed that may have later writes.
@@ -282,12 +304,15 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     conflict: await wal.readConflict(),
     saveConflict: (conflict) => wal.saveConflict(conflict),
     clearRejoinNote: () => wal.clearRejoinNote(),
-    setAsideForRejoin: async (rejoin, continued) => {
+    setAsideForRejoin: async (rejoin, standing) => {
       assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');
+      if (standing.kind === 'unmerged') await wal.markUnmerged();
+      const continued = standing.kind === 'continued' ? standing.data : undefined;
       await wal.writeRejoinNote({ ...rejoin, continued });
       await wal.moveDataAside(continued);
     },
-    resumeOutdatedCopy: (term, known) => wal.resumeFromOutdatedCopy(term, known),
+    resumeOutdatedCopy: (...plan) => wal.resumeFromOutdatedCopy(...plan),
+    setLogAside: (rejoin) => wal.setLogAside(rejoin),
     stop: () => wal.stop(),
   };
 }

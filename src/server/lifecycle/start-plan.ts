@@ -28,9 +28,9 @@ export function planStart(deps: InstanceDeps, store: NodeStore): StartPlan {
   const { options } = deps;
   const { founders, seeds = [] } = options;
   if (!isLogEmpty(store.recovered)) return { kind: 'resume' };
-  if (founders !== undefined) return { kind: 'bootstrapWithFounders', founders };
   // The node was removed or lost its data.
   if (deps.isRejoining || store.rejoinNote !== null) return { kind: 'rejoin' };
+  if (founders !== undefined) return { kind: 'bootstrapWithFounders', founders };
   // A cluster added the node in an earlier run, which ended before any entry arrived.
   const wasAdded = store.lineage !== null;
   const hadData = store.hasDataAside === true || (wasAdded && store.recovered.suspect !== null);

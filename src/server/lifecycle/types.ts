@@ -237,7 +237,12 @@ export type Environment = {
 export type InstanceEnd =
   /** `failure` is set if the data directory lacks data that the node had. */
   | { readonly kind: 'stopped'; readonly failure?: Error }
-  | { readonly kind: 'restart'; readonly rejoinNote?: RejoinNote | null }
+  | {
+      readonly kind: 'restart';
+      readonly rejoinNote?: RejoinNote | null;
+      /** True if a member keeps its id, but not its data. */
+      readonly isLogSetAside?: boolean;
+    }
   | { readonly kind: 'removed'; readonly joinAddresses: readonly string[] };
 
 /** The bootstrapping node's connection to the boot cluster, and its lease there. */

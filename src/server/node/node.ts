@@ -3,6 +3,7 @@ import {
   errorMessage,
   type LeaseId,
   limits,
+  must,
   type NodeId,
   type Revision,
 } from '../../base/index.ts';
@@ -21,7 +22,7 @@ import { type BackupProgress, type PeerFork, peerVersionFor } from '../../protoc
 import type { Values } from '../values/index.ts';
 import { Components } from './components.ts';
 import type { NodeCounts } from './counters.ts';
-import type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
+import type { OlderCopyPlan, OwnEntries } from './integrity/older-copy-plan.ts';
 import { Loop } from './loop.ts';
 import { Notifications } from './notifications.ts';
 import { getTimeoutScale, type NodeDeps, type NodeEvents, type NodeOptions } from './options.ts';
@@ -55,7 +56,8 @@ type LifecycleMethod =
   | 'start'
   | 'stop'
   | 'drain'
-  | 'isLogContinuedByPeers'
+  | 'ownEntries'
+  | 'committedPosition'
   | 'olderCopyPlan'
   | 'otherAddresses'
   | 'setReportedMembers';
@@ -143,8 +145,7 @@ export class Node {
         this.#ticker.tickSingly();
         this.#loop.onLinkClosed(peer);
       },
-      createHandshakeReport: (peer, isLinkedElsewhere) =>
-        rollbackDetector.encodeReport(peer, isLinkedElsewhere),
+      createHandshakeReport: (...what) => rollbackDetector.encodeReport(...what),
       onHandshakeReport: (peer, ...what) => rollbackDetector.onReport(peer, ...what),
     });
     this.#notifications.onMembershipAppended(raft.membership);
@@ -437,9 +438,15 @@ export class Node {
     );
   }
 
-  /** See `RollbackDetector.isLogContinuedByPeers`. */
-  isLogContinuedByPeers(): boolean {
-    return this.#components.rollbackDetector.isLogContinuedByPeers;
+  /** Returns the last entry that this node knows to be committed, even if it has not applied it. */
+  committedPosition(): Position {
+    const { raft } = this.#components;
+    const term = must(raft.termAt(raft.commitIndex), 'the commit index must be within the log');
+    return { index: raft.commitIndex, term };
+  }
+
+  ownEntries(): OwnEntries {
+    return this.#components.rollbackDetector.ownEntries;
   }
 
   /**

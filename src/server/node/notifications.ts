@@ -55,6 +55,8 @@ export class Notifications {
         return this.#logDiscardedEntries(notice);
       case 'committedConflict':
         return rollbackDetector.onCommittedEntriesDiscarded();
+      case 'contestedConflict':
+        return rollbackDetector.onContestedEntriesOutvoted();
       case 'soleVoterSuspect':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },

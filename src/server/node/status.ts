@@ -48,6 +48,7 @@ export function createNodeStatus(
       behindMs: lagTracker.behindMs(other, awakeMs),
       unlinkedVoters: components.linkReports.listUnlinkedVoters(other),
       trouble: components.links.lastErrorFor?.(other) ?? null,
+      isLinked: components.links.getProtocolVersion(other) !== null,
       isRestarting: components.links.isRestarting?.(other) ?? false,
     })),
     leadingForMs: liveness.leadingForMs(nowMs),

@@ -83,6 +83,7 @@ export type PeerStatus = {
   readonly trouble: string | null;
   /** True for `limits.memberRestartMs` after the peer has announced a clean stop. */
   readonly isRestarting: boolean;
+  readonly isLinked: boolean;
 };
 
 export type NodeStatus = {

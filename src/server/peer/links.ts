@@ -113,7 +113,11 @@ export class Links implements PeerLinks {
         this.#events?.onFrameProgress(peer.nodeId, direction);
     },
     createStartReport: (peer) =>
-      this.#events?.createHandshakeReport(peer.nodeId, this.#isLinkedElsewhere(peer)) ?? noBytes,
+      this.#events?.createHandshakeReport(
+        peer.nodeId,
+        this.#isLinkedElsewhere(peer),
+        peer.version,
+      ) ?? noBytes,
     onStartReport: (peer, report) => {
       if (this.#stopped !== null) return 'stopping';
       const isLinkedElsewhere = this.#isLinkedElsewhere(peer);

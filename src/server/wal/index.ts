@@ -27,7 +27,14 @@ export {
   rebuiltIndex,
   rejectRebuilt,
 } from './recovery/start-rules.ts';
+export {
+  type LastWrite,
+  listLastWrites,
+  type StoredDataFile,
+  walkStoredData,
+} from './recovery/stored-data.ts';
 export type { RejoinNote } from './rejoin.ts';
 export { SeedVote } from './seed-vote.ts';
+export { listUnmergedCopies } from './unmerged.ts';
 export type { WalDeps, WalOptions } from './wal.ts';
 export { openWal, Wal, walDefaults } from './wal.ts';

@@ -88,17 +88,24 @@ export async function clearRejoinNote(disk: Disk): Promise<void> {
   await disk.syncDirectory('');
 }
 
-/**
- * The files to move. The identity file moves last, so its presence shows that the move is
- * incomplete.
- */
-const movedNames = [
+/** The files that contain a node's log and state, as opposed to its identity and its votes. */
+export const logDataNames = [
   dataDirNames.log,
   dataDirNames.snapshots,
   dataDirNames.values,
   dataDirNames.history,
   dataDirNames.damaged,
+];
+
+/**
+ * The files to move. The identity file moves last, so its presence shows that the move is
+ * incomplete.
+ */
+const movedNames = [
+  ...logDataNames,
+  dataDirNames.unmerged,
   dataDirNames.starts,
+  dataDirNames.reverts,
   dataDirNames.conflict,
   dataDirNames.hardState,
   dataDirNames.identity,

@@ -1,6 +1,14 @@
 import { concatBytes, decodeUtf8, limits, type NodeId, utf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
-import { decodeKnownStarts, encodeKnownStarts, type KnownStarts } from '../../protocol/index.ts';
+import {
+  decodeKnownStarts,
+  decodeRevertRecord,
+  emptyRevertRecord,
+  encodeKnownStarts,
+  encodeRevertRecord,
+  type KnownStarts,
+  type RevertRecord,
+} from '../../protocol/index.ts';
 import { readWrapped, wrapInEnvelope } from './format/envelope.ts';
 import { dataDirNames } from './format/layout.ts';
 import { decodeVerified } from './recovery/corrupt.ts';
@@ -34,3 +42,16 @@ export function encodeBootHistory(
   const kept = { ownStarts: ownStarts.slice(-limits.startsKept), latestStartByPeer };
   return wrapInEnvelope(format, concatBytes([utf8(nodeId), encodeKnownStarts(kept)]));
 }
+
+/** Version 1: `encodeRevertRecord`. */
+const revertsFormat = { magic: 'dzr-rvrt', version: 1 };
+
+/** A missing or corrupt file yields an empty record. The peers then report the reverts again. */
+export async function readRevertRecord(disk: Disk): Promise<RevertRecord> {
+  const body = await readWrapped(disk, dataDirNames.reverts, revertsFormat);
+  if (body === null || typeof body === 'string') return emptyRevertRecord;
+  return decodeVerified(dataDirNames.reverts, () => decodeRevertRecord(body));
+}
+
+export const wrapRevertRecord = (record: RevertRecord): Uint8Array =>
+  wrapInEnvelope(revertsFormat, encodeRevertRecord(record));

@@ -22,7 +22,7 @@ import type {
   RecoveredState,
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
-import type { KnownStarts } from '../../protocol/index.ts';
+import type { KnownStarts, RevertRecord } from '../../protocol/index.ts';
 import { ValueFiles, type ValueOptions, Values, valueDefaults } from '../values/index.ts';
 import { encodeConflict, readConflict, type StoredConflict } from './conflict.ts';
 import { openExisting, syncSubdirectory, writeAtomically } from './files.ts';
@@ -60,9 +60,20 @@ import {
 import { SeedVote } from './seed-vote.ts';
 import { createFirstSegment, writeNextMarker } from './segments.ts';
 import { DiskSnapshotStore } from './snapshots.ts';
-import { encodeBootHistory, readBootHistory } from './starts.ts';
+import {
+  encodeBootHistory,
+  readBootHistory,
+  readRevertRecord,
+  wrapRevertRecord,
+} from './starts.ts';
 import { freeSpaceForSmallFiles, retryWithSpace } from './startup-space.ts';
 import { finishTakeover } from './takeover.ts';
+import {
+  beginSettingLogAside,
+  finishSettingLogAside,
+  markUnmerged,
+  rejectUnfinishedMove,
+} from './unmerged.ts';
 import { wasDataDirUsed } from './used.ts';
 
 export type WalOptions = ValueOptions & {
@@ -116,7 +127,10 @@ export async function openWal(deps: WalDeps): Promise<Wal> {
   );
   try {
     const wal = new Wal(deps, lock);
-    if (deps.rebuildsLostFiles) await rebuildLostFiles(deps, walDefaults.firstSegmentBytes);
+    if (deps.rebuildsLostFiles) {
+      await rejectUnfinishedMove(deps.disk);
+      await rebuildLostFiles(deps, walDefaults.firstSegmentBytes);
+    }
     if (deps.isRestore) await clearForRestore(deps.disk);
     else await wal.loadIdentity();
     await finishTakeover(deps.disk, deps.logger);
@@ -253,6 +267,8 @@ export class Wal {
     await (this.#headroom?.beginStart() ?? freeSpaceForSmallFiles(disk));
     // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
     await this.#writeIdentity(identity);
+    const { firstSegmentBytes } = this.#options;
+    await finishSettingLogAside({ disk, logger: this.#logger }, identity, firstSegmentBytes);
     for (const directory of [dataDirNames.log, dataDirNames.snapshots])
       await syncSubdirectory(disk, directory);
     await finishTailRewrite(disk);
@@ -326,7 +342,8 @@ export class Wal {
       this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
     const saveLoaded = () => save(loadedHistory);
     await (this.#headroom?.retryForStart(saveLoaded) ?? saveLoaded());
-    return { loadedHistory, save };
+    const loadedReverts = await readRevertRecord(this.#disk);
+    return { loadedHistory, save, loadedReverts, saveReverts: (it) => this.#saveReverts(it) };
   }
 
   /**
@@ -335,9 +352,14 @@ export class Wal {
    * number above all `known` ones, votes only in later terms, and assumes that its log may lack
    * acknowledged entries.
    */
-  async resumeFromOutdatedCopy(term: Term, known: KnownStarts): Promise<void> {
+  async resumeFromOutdatedCopy(
+    term: Term,
+    known: KnownStarts,
+    reverts: RevertRecord,
+  ): Promise<void> {
     await this.#close();
     const { nodeId } = this.#requireIdentity();
+    await retryWithSpace(this.#disk, () => this.#saveReverts(reverts));
     const hardState = await openHardState(this.#disk, nodeId);
     try {
       const boots = [hardState.state.boot, ...known.ownStarts.map(({ boot }) => boot)];
@@ -355,14 +377,31 @@ export class Wal {
     await this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
   }
 
+  /**
+   * Makes the next `recover` move the log and the state to `aside/`, and continue with an empty log.
+   * Call after `resumeFromOutdatedCopy`, which records that the node lacks entries.
+   */
+  async setLogAside(note: RejoinNote): Promise<void> {
+    assert(note.nodeId === this.#requireIdentity().nodeId, 'the node must keep its id');
+    // The note comes first, because it keeps an empty node from bootstrapping a cluster.
+    await this.writeRejoinNote(note);
+    await beginSettingLogAside(this.#disk);
+  }
+
+  /** Call before the data is set aside, if it may have acknowledged writes that the cluster lacks. */
+  async markUnmerged(): Promise<void> {
+    await this.#close();
+    await markUnmerged(this.#disk);
+  }
+
   /** Repairs files that are removed or damaged from now on. Call after `recover`. */
   async monitorFiles(
     clock: Clock,
     onOverdue: (paths: readonly string[] | null) => void,
   ): Promise<void> {
     const { log } = this.#requireOpen();
-    for (const name of [dataDirNames.replica, dataDirNames.rejoin, dataDirNames.conflict])
-      await this.#smallFiles.adopt(name);
+    const { replica, rejoin, conflict, reverts } = dataDirNames;
+    for (const name of [replica, rejoin, conflict, reverts]) await this.#smallFiles.adopt(name);
     this.#monitor = new FileMonitor({
       clock,
       logger: this.#logger,
@@ -460,6 +499,10 @@ export class Wal {
   async stop(): Promise<void> {
     await this.#close();
     await this.#lock.release();
+  }
+
+  #saveReverts(record: RevertRecord): Promise<void> {
+    return this.#smallFiles.write(dataDirNames.reverts, wrapRevertRecord(record));
   }
 
   #writeIdentity(identity: Identity): Promise<void> {

@@ -166,3 +166,21 @@ test('empty nodes with a backup give the command that restores it, without --for
   );
   expect(advise(null)).not.toContain('restore');
 });
+
+test('the advice on an overdue election names a voter that is down, or else the way to recover', () => {
+  const advise = (members, alarms) =>
+    evaluateCluster({
+      clusterName: 'prod',
+      leaderAddress: null,
+      members,
+      emptySlots: [],
+      uncommittedMs: null,
+      alarms,
+    }).alarms[0].next;
+  const all = [member(1), member(2), member(3)];
+  const overdue = [{ name: 'no-leader', cause: '', next: '' }];
+  expect(advise(all, [])).not.toContain('new-epoch');
+  expect(advise(all, overdue)).toMatch(/latest directory back.*doozerd new-epoch/);
+  expect(advise(all, overdue)).not.toMatch(/restart|start the/);
+  expect(advise(all.with(2, member(3, silent)), overdue)).toMatch(/^at 10.0.0.3:8046: .*restart/);
+});

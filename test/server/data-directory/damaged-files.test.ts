@@ -3,9 +3,11 @@
 
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
+import { emptyRevertRecord } from '../../../src/protocol/index.ts';
 import { encodeConflict } from '../../../src/server/wal/conflict.ts';
 import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { IntentFile } from '../../../src/server/wal/intent.ts';
+import { wrapRevertRecord } from '../../../src/server/wal/starts.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
 import { pickColumns, pickShare } from '../../support/scale.ts';
 import { expectKnownKinds, type FileKind, faults, fileKinds } from './file-kinds.ts';
@@ -34,6 +36,7 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
         'staging/history.part',
         'damaged/00000001.seg',
         'values/damaged',
+        'unmerged',
       ])
         if (kind?.pattern.test(path)) site.putFile(victim, path, utf8('dzr-leftover'));
     }
@@ -74,6 +77,14 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
       successor: null,
     };
     site.putFile(victim, 'conflict', encodeConflict(record));
+    await site.start(victim);
+    await site.untilHealthy();
+    return { victim };
+  },
+  async reverts(site, size) {
+    const { victim } = await scenes.member(site, size);
+    await site.stop(victim);
+    site.putFile(victim, 'reverts', wrapRevertRecord(emptyRevertRecord));
     await site.start(victim);
     await site.untilHealthy();
     return { victim };
@@ -173,6 +184,7 @@ const clusterSizes = {
   copyOnWrite: [1],
   replica: [1],
   rejoining: [3],
+  reverts: [1],
   seed: [3],
   conflict: [1],
   interrupted: [],

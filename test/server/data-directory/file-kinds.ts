@@ -8,6 +8,7 @@ export type Scene =
   | 'rejoining'
   | 'seed'
   | 'conflict'
+  | 'reverts'
   | 'interrupted'
   | 'daemon';
 
@@ -115,6 +116,8 @@ export const fileKinds: readonly FileKind[] = [
   },
   { name: 'seed-vote', pattern: /^seed-vote$/, scene: 'seed' },
   { name: 'conflict', pattern: /^conflict$/, scene: 'conflict' },
+  { name: 'reverts', pattern: /^reverts$/, scene: 'reverts' },
+  { name: 'unmerged', isExpendable: true, pattern: /^unmerged$/, scene: 'member' },
   { name: 'unfinished', pattern: /^unfinished$/, scene: 'interrupted' },
   { name: 'lock', pattern: /^lock$/, scene: 'daemon' },
   { name: 'peers', pattern: /^peers$/, scene: 'daemon' },

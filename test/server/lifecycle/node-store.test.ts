@@ -15,7 +15,7 @@ function open(disk) {
 /** Opens the store and closes it again. */
 async function start(disk, rejoinNote = null) {
   const store = await open(disk);
-  if (rejoinNote !== null) await store.setAsideForRejoin(rejoinNote);
+  if (rejoinNote !== null) await store.setAsideForRejoin(rejoinNote, { kind: 'unknown' });
   await store.stop();
   return { id: store.nodeId, boot: store.recovered.bootNumber };
 }
@@ -33,7 +33,7 @@ test('a node that is killed while it sets its data aside restarts with its old i
     disk.watch = () => {
       if (count++ >= killAt) throw new Error('killed');
     };
-    await store.setAsideForRejoin(note).catch(() => {});
+    await store.setAsideForRejoin(note, { kind: 'unknown' }).catch(() => {});
     isDone = count <= killAt;
     await store.stop().catch(() => {});
     disk.crash(allKept);
@@ -64,7 +64,7 @@ test.each([
     const setAside = (store, id, lastIndex) =>
       store.setAsideForRejoin(
         { ...note, nodeId: idOf(id) },
-        { nodeId: store.nodeId, lastIndex, isIntact: true },
+        { kind: 'continued', data: { nodeId: store.nodeId, lastIndex, isIntact: true } },
       );
     for (let killAt = 0, isDone = false; !isDone; killAt++) {
       const disk = memoryDisk();

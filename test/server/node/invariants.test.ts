@@ -15,10 +15,7 @@ test('detecting an outdated data directory a second time does not reset the isUn
     confirmation.markDataOutdated(isOverruled),
   );
   expect(isNew).toEqual([true, false, false]);
-  expect([confirmation.isUnconfirmed, confirmation.wereCommittedEntriesDiscarded]).toEqual([
-    true,
-    true,
-  ]);
+  expect([confirmation.isUnconfirmed, confirmation.isOverruled]).toEqual([true, true]);
 });
 
 test('N6: the boot history refuses to save a heartbeat count lower than the saved one', async () => {

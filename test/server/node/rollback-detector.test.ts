@@ -6,7 +6,11 @@ import {
   nodeId,
   soleMembership,
 } from '../../../src/base/index.ts';
-import { decodeStartsReport, encodeStartsReport } from '../../../src/protocol/index.ts';
+import {
+  decodeStartsReport,
+  emptyRevertRecord,
+  encodeStartsReport,
+} from '../../../src/protocol/index.ts';
 import { RollbackDetector } from '../../../src/server/node/integrity/rollback-detector.ts';
 import { componentsWith } from './support.ts';
 
@@ -39,7 +43,12 @@ function started(
     owner: { onOutdatedDataDirectory, queueRaftInput },
     awakeMs: now,
   });
-  const store = { loadedHistory: { ownStarts, latestStartByPeer: new Map() }, save };
+  const store = {
+    loadedHistory: { ownStarts, latestStartByPeer: new Map() },
+    save,
+    loadedReverts: emptyRevertRecord,
+    saveReverts: async () => {},
+  };
   const starts = new RollbackDetector(parts, store, membership !== emptyMembership);
   return { disk, starts };
 }
@@ -283,9 +292,16 @@ test.each([
   ['has discarded committed entries', (starts) => starts.onCommittedEntriesDiscarded()],
 ])('the log does not count as continued by a peer that %s', (_, lose) => {
   const { starts } = started(() => {}, soleMembership(peer, 'b:1'));
-  expect(starts.isLogContinuedByPeers).toBe(false);
+  expect(starts.ownEntries).toBe('unknown');
   deliverReport(starts, peer, 'M', { isWaiting: false });
-  expect(starts.isLogContinuedByPeers).toBe(true);
+  expect(starts.ownEntries).toBe('continued');
   lose(starts);
-  expect(starts.isLogContinuedByPeers).toBe(false);
+  expect(starts.ownEntries).not.toBe('continued');
+});
+
+test('a peer of protocol version 11 gets a report without the fields that it would reject', () => {
+  const { starts } = started();
+  const report = (version) => decodeStartsReport(starts.encodeReport(peer, false, version));
+  expect(report(11)).not.toHaveProperty('revertReport');
+  expect(report(12).revertReport.reverts.count).toBe(0);
 });

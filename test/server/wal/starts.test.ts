@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { bootNumber, term } from '../../../src/base/index.ts';
+import { emptyRevertRecord } from '../../../src/protocol/index.ts';
 import { allKept } from '../../support/memory-disk.ts';
 import { createMemoryWal, open } from './support.ts';
 
@@ -16,7 +17,11 @@ async function killedBefore(change) {
     if (left-- === 0) throw new Error('killed');
   };
   await wal
-    .resumeFromOutdatedCopy(term(4), { ownStarts: [later], latestStartByPeer: new Map() })
+    .resumeFromOutdatedCopy(
+      term(4),
+      { ownStarts: [later], latestStartByPeer: new Map() },
+      emptyRevertRecord,
+    )
     .catch(() => {});
   const isOver = left >= 0;
   disk.watch = () => {};

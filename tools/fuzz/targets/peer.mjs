@@ -53,6 +53,7 @@ export const parsers = [
   peerCodec('peer-proof', 'PeerProof'),
   peerCodec('starts', 'StartsReport', { weight: 2 }),
   peerCodec('known-starts', 'KnownStarts'),
+  peerCodec('revert-record', 'RevertRecord'),
   peerCodec('entry', 'Entry', { weight: 2 }),
   peerCodec('snapshot-meta', 'SnapshotMeta', { weight: 2 }),
   peerCodec('peer-frame', 'PeerFrame', { weight: 20, use: step }),

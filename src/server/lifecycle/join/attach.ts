@@ -39,6 +39,7 @@ export type AttachPlan = {
    * and must not attach under this id.
    */
   readonly isDataDirectoryOutdated: () => boolean;
+  readonly onRequest?: (request: Promise<unknown>) => void;
 };
 
 const attemptTimeoutMsMax = 3000;
@@ -83,7 +84,9 @@ export async function attach(
         attemptTimeoutMsMin,
         Math.min(stretchTimeout(deps, attemptTimeoutMsMax), leftMs),
       );
-      return await join(deps, plan, addresses, timeoutMs, signal);
+      const request = join(deps, plan, addresses, timeoutMs, signal);
+      plan.onRequest?.(request);
+      return await request;
     } catch (cause) {
       if (cause instanceof OccupiedAddressError) throw cause;
       const lastError = errorMessage(cause);

@@ -53,6 +53,7 @@ export class Joiner {
   readonly #deps: JoinerDeps;
   readonly #seedGroup: SeedGroup | null;
   #isAttaching = false;
+  #latestRequest: Promise<unknown> = Promise.resolve();
 
   constructor(deps: JoinerDeps) {
     this.#deps = deps;
@@ -67,6 +68,11 @@ export class Joiner {
 
   get isAttaching(): boolean {
     return this.#isAttaching;
+  }
+
+  /** Resolves once the latest request to attach has a result. */
+  async awaitPendingRequest(): Promise<void> {
+    await this.#latestRequest.catch(() => {});
   }
 
   /**
@@ -195,6 +201,9 @@ export class Joiner {
         listAddresses,
         retryForMs,
         isDataDirectoryOutdated: isOlderCopy,
+        onRequest: (request: Promise<unknown>) => {
+          this.#latestRequest = request;
+        },
       };
       const { lineage, membership } = await attach(deps, plan, signal);
       await onAttached(lineage);

@@ -1,6 +1,7 @@
 // Handles a data directory that is an outdated copy, such as a restored volume or a VM snapshot.
 // The node stays passive until it has left the cluster under its old id. If the others need it for
-// a quorum, it continues instead and assumes that its log may lack acknowledged entries.
+// a quorum, it continues instead and assumes that its log may lack acknowledged entries. The same
+// steps serve a node whose entries the others have lost, except that it cannot continue with its log.
 import { getAdvice, type Lineage, limits } from '../../../base/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import type { Node, OlderCopyPlan } from '../../node/index.ts';
@@ -42,11 +43,12 @@ export async function resolveOlderCopy(
     const joinAddresses = [
       ...new Set([...node.otherAddresses(), ...configuredAddresses(deps.options)]),
     ];
+    // A node without a disk cannot keep its id, so it waits until the others can do without it.
+    if (plan.kind === 'resume' && deps.options.dataDirectory !== null) return plan;
     switch (plan.kind) {
-      case 'resume':
-        return plan;
       case 'yield':
         return { kind: 'leave', joinAddresses, lineage: null };
+      case 'resume':
       case 'leave':
         if (!isOnlyInstance) {
           // The original node may still be running under this id. Give the other members time to

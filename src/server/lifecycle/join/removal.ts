@@ -9,7 +9,6 @@ import {
   sameLineage,
 } from '../../../base/index.ts';
 import { rosterFile } from '../../../core/paths/index.ts';
-import type { Position } from '../../../core/raft/index.ts';
 import { parseRoster } from '../../../core/roster/index.ts';
 import type { Random } from '../../../io/interfaces/index.ts';
 import type { RejoinNote } from '../../wal/index.ts';
@@ -64,33 +63,6 @@ export const confirmRemoved = (
     if (roster.removedNodeIds.includes(self)) throw new PermanentRemovalError(deps.address);
     return lineage;
   });
-
-/**
- * Returns true if the cluster has not committed the entry at `position`, or does not respond. Boot
- * histories do not reveal peers that were reverted to a recent copy, but their log does, unless it
- * has been compacted.
- */
-export async function mayClusterLackEntry(
-  deps: InstanceDeps,
-  self: NodeId,
-  { epochId }: Lineage,
-  { index, term }: Position,
-  addresses: readonly string[],
-): Promise<boolean> {
-  const signal = deps.shutdownSignal;
-  const options = { timeoutMs: scaleTimeout(deps, queryTimeoutMs), signal };
-  try {
-    return await queryWithLeader(deps, self, { addresses, signal }, async (client) => {
-      // A linearizable read brings the responding node up to date.
-      await client.revision(options);
-      const after = { epochId, index, term };
-      const { outcome, committed } = await client.admin.entries(after, { ...options, bytesMax: 1 });
-      return outcome === 'diverged' || committed.index < index;
-    });
-  } catch {
-    return true;
-  }
-}
 
 /** Creates the record that a removed node needs to rejoin its cluster under a new id. */
 export const createRejoinNote = (

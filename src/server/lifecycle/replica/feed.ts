@@ -19,12 +19,13 @@ import { pause } from '../../../io/async/index.ts';
 import type { Clock, Logger, PeerEvents, PeerLinks } from '../../../io/interfaces/index.ts';
 import { decodeEntry, decodeSnapshotMeta, type PeerFrame } from '../../../protocol/index.ts';
 import type { Replica } from '../../node/index.ts';
+import type { CopyStanding } from '../node-store.ts';
 import { WaitLogger } from '../wait-logger.ts';
 import type { SourceSelector } from './source-selector.ts';
 
 export type ReloadOptions = {
-  /** True if the cluster's log is known to continue this replica's. */
-  readonly isContinued?: boolean;
+  /** Whether the cluster has this replica's writes. Default: unknown. */
+  readonly standing?: CopyStanding['kind'];
   /** The later epoch that the cluster is in. The next instance rejects sources in earlier ones. */
   readonly lineage?: Lineage | null;
 };
@@ -217,7 +218,7 @@ export class ReplicaFeed implements PeerLinks {
       if (life === 'draining') throw unusableSource(`${address} is stopping`);
       if (checkReplicaMemory(node(), health) === 'reload') {
         const reason = 'the data fits into this replica again';
-        this.#deps.requestReload(reason, { isContinued: true });
+        this.#deps.requestReload(reason, { standing: 'continued' });
         throw unusableSource(reason);
       }
       return client;
@@ -367,7 +368,7 @@ export class ReplicaFeed implements PeerLinks {
     if (isSoleVoter || this.#divergedSources.size >= Math.min(2, sources.addresses.length)) {
       // A client that only reconnected would resume after revisions that now have other events.
       node().endWatches();
-      requestReload(reason);
+      requestReload(reason, { standing: 'unmerged' });
     }
     throw unusableSource(reason);
   }

@@ -110,13 +110,15 @@ export class ReplicaInstance {
     shell.addPart({ stop: () => this.#upstreamLifetime.abort() });
     shell.onHalt(() => this.#upstreamLifetime.abort());
     this.node.onDiverged(() =>
-      this.#setDataAsideAndRestart("its state differs from the majority's", { isContinued: true }),
+      this.#setDataAsideAndRestart("its state differs from the majority's", {
+        standing: 'continued',
+      }),
     );
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
     this.#common = addCommonParts(shell, deps, {
       node: this.node,
       server: this.server,
-      log: store.log,
+      store,
       getLineage: () => this.#lineage ?? this.#store.rejoinNote?.lineage ?? null,
     });
     this.#recorder = shell.addTask(
@@ -221,7 +223,7 @@ export class ReplicaInstance {
 
   #setDataAsideAndRestart(
     reason: string,
-    { isContinued = false, lineage = this.#lineage }: ReloadOptions = {},
+    { standing = 'unknown', lineage = this.#lineage }: ReloadOptions = {},
   ): void {
     if (this.#shell.isEnding) return;
     this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
@@ -235,7 +237,10 @@ export class ReplicaInstance {
         lastIndex: this.node.view().appliedIndex,
         isIntact: false,
       };
-      await this.#store.setAsideForRejoin(rejoinNote, isContinued ? data : undefined);
+      await this.#store.setAsideForRejoin(
+        rejoinNote,
+        standing === 'continued' ? { kind: standing, data } : { kind: standing },
+      );
     };
     void this.#shell.end({ kind: 'restart', rejoinNote }, { prepareNext });
   }

@@ -17,16 +17,19 @@ import { comparePositions, hasQuorum, type Position } from '../../../core/raft/i
 import type { BootHistoryStore } from '../../../io/interfaces/index.ts';
 import {
   decodeStartsReport,
+  emptyRevertRecord,
   encodeStartsReport,
   type NodeStart,
+  revertReportVersion,
   type StartsReport,
 } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { BootHistory } from './boot-history.ts';
 import { lacksStart, mergeStarts, ranLast } from './compare-starts.ts';
 import { DuplicateIdDetector } from './duplicate-id-detector.ts';
-import type { OlderCopyPlan } from './older-copy-plan.ts';
+import type { OlderCopyPlan, OwnEntries } from './older-copy-plan.ts';
 import { OtherHistories } from './other-histories.ts';
+import { RevertTracker, type RevertTrackerDeps } from './revert-tracker.ts';
 import { StartupConfirmation } from './startup-confirmation.ts';
 
 /**
@@ -35,11 +38,11 @@ import { StartupConfirmation } from './startup-confirmation.ts';
  */
 export class RollbackDetector {
   readonly #deps: CommonDeps;
-  readonly #commitIndexAtStart: number;
   readonly #bootHistory: BootHistory;
   readonly #confirmation: StartupConfirmation;
   readonly #duplicateIdDetector: DuplicateIdDetector;
   readonly #otherHistories: OtherHistories;
+  readonly #reverts: RevertTracker;
   /** The latest start report from each peer, or `null` if its protocol version has none. */
   readonly #startsReportByPeer = new Map<NodeId, StartsReport>();
   /**
@@ -52,11 +55,12 @@ export class RollbackDetector {
    */
   readonly #hasSentFrameByOutdatedPeer = new Map<NodeId, boolean>();
   #hasPeerLostEntries = false;
+  #hasYielded = false;
 
   /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
-  constructor(deps: CommonDeps, store: BootHistoryStore, hasPast: boolean) {
+  constructor(deps: CommonDeps & RevertTrackerDeps, store: BootHistoryStore, hasPast: boolean) {
     this.#deps = deps;
-    this.#commitIndexAtStart = deps.raft.commitIndex;
+    this.#reverts = new RevertTracker(deps, store);
     this.#bootHistory = new BootHistory(store, (error) => deps.owner.onFatalError(error));
     this.#duplicateIdDetector = new DuplicateIdDetector(() => deps.awakeMs());
     this.#otherHistories = new OtherHistories(deps);
@@ -77,16 +81,20 @@ export class RollbackDetector {
     return this.#confirmation.phase === 'olderCopy';
   }
 
-  /**
-   * True if a member has reported its starts, and nothing suggests that a peer was reverted. The
-   * cluster then has every entry that was committed on this node.
-   */
-  get isLogContinuedByPeers(): boolean {
+  /** See `RevertTracker.isContested`. */
+  get isLogContested(): boolean {
+    return this.#reverts.isContested;
+  }
+
+  /** What the handshakes and the leaders have shown of this node's entries. */
+  get ownEntries(): OwnEntries {
+    if (this.#confirmation.isOverruled || this.#hasYielded) return 'otherHistory';
+    if (this.#reverts.isContested) return 'contested';
     const reports = this.#otherMembers(this.#deps.raft.membership).flatMap(
       (id) => this.#startsReportByPeer.get(id) ?? [],
     );
     const areIntact = reports.every(({ isInDoubt, isOlderCopy }) => !isInDoubt && !isOlderCopy);
-    return reports.length > 0 && areIntact && !this.#hasPeerLostEntries;
+    return reports.length > 0 && areIntact && !this.#hasPeerLostEntries ? 'continued' : 'unknown';
   }
 
   /** Returns true if frames from this peer may be passed to the core. */
@@ -111,7 +119,7 @@ export class RollbackDetector {
    * Encodes the report to send to `peer` on a new link. `isElsewhere` is true if its id is already
    * connected from another address.
    */
-  encodeReport(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
+  encodeReport(peer: NodeId, isLinkedElsewhere: boolean, peerVersion: number): Uint8Array {
     const { term, membership, membershipAt, suspect } = this.#deps.raft.view();
     return encodeStartsReport({
       own: this.#bootHistory.savedOwnStarts,
@@ -125,6 +133,7 @@ export class RollbackDetector {
       term,
       membership,
       membershipAt,
+      ...(peerVersion >= revertReportVersion && { revertReport: this.#reverts.createReport() }),
     });
   }
 
@@ -149,11 +158,16 @@ export class RollbackDetector {
       isOutdated,
       isPeerOutdated: lackedStart !== null,
     });
+    // A peer that is refused cannot overwrite this log.
     if (verdict === 'refuse')
       return `data directory: node ${peer} and this node have run in separate copies of the cluster`;
     this.#startsReportByPeer.set(peer, report);
     this.#reportAddressByPeer.set(peer, address);
     this.#observeDuplicate(peer, report);
+    this.#reverts.onPeerReport(report.revertReport);
+    const hasPeerRun = !report.isWaiting || report.revertReport?.hasRunUnconfirmed === true;
+    if ((isOutdated && this.#mayHaveParticipated) || (lackedStart !== null && hasPeerRun))
+      this.#reverts.onFork();
     this.#deps.owner.queueRaftInput({
       kind: 'membershipReported',
       membershipAt: this.#latestVoterReportedMembershipAt(),
@@ -161,6 +175,7 @@ export class RollbackDetector {
     const newest = report.own.at(-1);
     if (newest !== undefined) {
       if (verdict === 'yield') {
+        this.#hasYielded = true;
         this.#markDataOutdated(
           'this node and other members have run in separate copies of the cluster, and this data directory may hold acknowledged writes that they lack',
         );
@@ -190,6 +205,7 @@ export class RollbackDetector {
     if (report?.isOlderCopy === true)
       return `data directory: node ${peer} runs on an outdated copy`;
     this.#confirmation.confirm(peer);
+    this.#reverts.onConfirmed(peer);
     this.#hasSentFrameByOutdatedPeer.delete(peer);
     if (newest !== undefined) {
       if (report.isWaiting) this.#bootHistory.setUnconfirmedStart(peer, newest);
@@ -218,6 +234,7 @@ export class RollbackDetector {
   heartbeatAndTryActivate(nowMs: number): number | null {
     this.#bootHistory.saveHeartbeatIfDue(nowMs, this.mayParticipate, () => this.#sendHeartbeat());
     if (this.isDataDirectoryOutdated) return null;
+    this.#reverts.settleIfDue(nowMs);
     // A new node waits for no confirmation, but peers may have mistaken it for the node whose data
     // directory it copied.
     const isNew = this.#deps.raft.term === 0;
@@ -235,6 +252,7 @@ export class RollbackDetector {
     const others = this.#otherMembers(membership);
     if (!this.#confirmation.tryActivate(nowMs, isEligible, others)) return null;
     const missing = this.#confirmation.unconfirmedPeers(others);
+    this.#reverts.onActivated(missing);
     // Peers must record this start before they receive any other message from it.
     this.#sendHeartbeat();
     // A peer that itself resumed from an outdated data directory may have lost its record of this
@@ -272,21 +290,20 @@ export class RollbackDetector {
     const isNeeded = [membership, ...needingVote].some(
       (candidate) => !hasQuorum(candidate, isIntact),
     );
-    // If the other voters have discarded entries that are committed here, resuming loses the last copy of
-    // them. A node may do so only if it has just restarted, and the others are stuck without it. It tries
-    // only once, because the conflict returns if the snapshot contains those entries.
-    const { raft } = this.#deps;
-    const mayDiscard =
-      isStuck && raft.commitIndex <= this.#commitIndexAtStart && raft.view().suspect === null;
-    const mustLeave = this.#confirmation.wereCommittedEntriesDiscarded && !mayDiscard;
-    if (mustLeave || !isMember(membership, id) || !isNeeded) return { kind: 'leave' };
+    if (!isMember(membership, id) || !isNeeded) return { kind: 'leave' };
     const unreportedVoters = voters.filter((other) => !this.#startsReportByPeer.has(other));
     if (voters.length === 0) return { kind: 'wait', awaitedMembers: null };
     if (unreportedVoters.length > 0) return { kind: 'wait', awaitedMembers: unreportedVoters };
     const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
+    const { isOverruled } = this.#confirmation;
+    const longestLog = voters
+      .flatMap((voter) => this.#startsReportByPeer.get(voter)?.revertReport?.lastPosition ?? [])
+      .reduce((a, b) => (isLater(b, a) ? b : a), this.#reverts.createReport().lastPosition);
     return {
       kind: 'resume',
       term: this.highestKnownTerm,
+      isLogSetAside: isOverruled,
+      reverts: this.#reverts.recordForResume(longestLog),
       knownStarts: {
         ownStarts: mergeStarts(this.#bootHistory.savedOwnStarts, known),
         latestStartByPeer: this.#bootHistory.latestStartByPeer,
@@ -299,13 +316,16 @@ export class RollbackDetector {
    * without them.
    */
   onCommittedEntriesDiscarded(): void {
-    this.#hasPeerLostEntries = true;
-    this.#markDataOutdated(
-      'the other voters have discarded entries that are committed on this node',
-      {
-        isOverruled: true,
-      },
-    );
+    this.#reverts.onFork();
+    const reason = 'the other voters have discarded entries that are committed on this node';
+    this.#markDataOutdated(reason, { isOverruled: true });
+  }
+
+  /** Called when this node could follow the others only by discarding its contested log or state. */
+  onContestedEntriesOutvoted(): void {
+    const reason =
+      'a data directory was reverted, and the other voters may lack writes that this node has acknowledged';
+    this.#markDataOutdated(reason, { isOverruled: true });
   }
 
   /** The highest term that this node or any peer has reported. */
@@ -341,8 +361,13 @@ export class RollbackDetector {
   }
 
   /** Resolves when all saves have finished. Handshakes with peers remain possible. */
-  stop(): Promise<void> {
-    return this.#bootHistory.stop();
+  async stop(): Promise<void> {
+    await Promise.all([this.#bootHistory.stop(), this.#reverts.stop()]);
+  }
+
+  /** True if this node may have voted or acknowledged entries since its data directory was reverted. */
+  get #mayHaveParticipated(): boolean {
+    return !this.#confirmation.isUnconfirmed || this.#reverts.hasRunUnconfirmed;
   }
 
   /**
@@ -388,7 +413,7 @@ export class RollbackDetector {
     if (!this.#confirmation.markDataOutdated(isOverruled)) return;
     this.#deps.logger.error(
       {},
-      `${reason}. This node stays out of the cluster until it has a new id`,
+      `${reason}. This node stops serving, and recovers with the other members`,
     );
     this.#deps.owner.onOutdatedDataDirectory();
   }
@@ -473,6 +498,8 @@ const isLater = (a: Position, b: Position): boolean => comparePositions(a, b) > 
 export const createMemoryStartsStore = (boot: BootNumber, nonce: string): BootHistoryStore => ({
   loadedHistory: { ownStarts: [{ boot, nonce, beats: 0 }], latestStartByPeer: new Map() },
   save: async () => {},
+  loadedReverts: emptyRevertRecord,
+  saveReverts: async () => {},
 });
 
 /** Decodes a start report. Returns the error message if it is malformed. */

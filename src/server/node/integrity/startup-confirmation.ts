@@ -20,7 +20,7 @@ type Phase =
   | {
       readonly kind: 'olderCopy';
       readonly wasWaiting: boolean;
-      /** True if the other voters have discarded entries that are committed on this node. */
+      /** True if the other voters lack entries of this node that may have been committed. */
       readonly isOverruled: boolean;
     };
 
@@ -51,7 +51,7 @@ export class StartupConfirmation {
     return phase.kind === 'olderCopy' ? phase.wasWaiting : phase.kind === 'waiting';
   }
 
-  get wereCommittedEntriesDiscarded(): boolean {
+  get isOverruled(): boolean {
     return this.#phase.kind === 'olderCopy' && this.#phase.isOverruled;
   }
 
@@ -117,7 +117,7 @@ export class StartupConfirmation {
     this.#phase = {
       kind: 'olderCopy',
       wasWaiting: this.isUnconfirmed,
-      isOverruled: isOverruled || this.wereCommittedEntriesDiscarded,
+      isOverruled: isOverruled || this.isOverruled,
     };
     return isNew;
   }

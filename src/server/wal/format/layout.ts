@@ -11,6 +11,10 @@ export const dataDirNames = {
    * from an outdated copy.
    */
   starts: 'starts',
+  /** The reverts that may have made the cluster lose acknowledged entries. */
+  reverts: 'reverts',
+  /** An empty file that marks data which may have acknowledged writes that the cluster lacks. */
+  unmerged: 'unmerged',
   log: 'log',
   snapshots: 'snapshots',
   values: valuesDirectory,

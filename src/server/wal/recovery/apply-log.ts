@@ -25,6 +25,8 @@ export type AppliedLog = {
   readonly placeholderPaths: readonly WrittenFile['path'][];
 };
 
+export type OnEvents = (events: ApplyResult['events']) => void;
+
 const isEvicted = (file: File | undefined): file is WrittenFile =>
   file instanceof WrittenFile && !file.isLoaded;
 
@@ -71,6 +73,7 @@ export async function applyLog(
   values: Values,
   before: TreeState,
   entries: readonly Entry[],
+  onEvents?: OnEvents,
 ): Promise<AppliedLog> {
   const lostReads: AppliedLog['lostReads'][number][] = [];
   let state = before;
@@ -78,7 +81,9 @@ export async function applyLog(
     checkEntryVersion(entry);
     const onLost = ({ path }: WrittenFile): void =>
       void lostReads.push({ index: entry.index, path });
-    state = (await applyChange(values, state, toChange(entry), onLost)).state;
+    const result = await applyChange(values, state, toChange(entry), onLost);
+    state = result.state;
+    onEvents?.(result.events);
   }
   const placeholderPaths = [...new Set(lostReads.map(({ path }) => path))].filter((path) => {
     const file = state.files.get(path);

@@ -50,7 +50,8 @@ export async function findAside(
   }
 }
 
-async function readBodies(
+/** Verifies nothing. A value that is missing from the disk gives `undefined`. */
+export async function readBodies(
   disk: Disk,
   files: readonly (File | null)[],
 ): Promise<(Uint8Array | undefined)[]> {

@@ -1,5 +1,5 @@
 // Checks a data directory for an operator. Uses the same code as recovery, but modifies nothing.
-import { getAdvice, type Lineage } from '../../../base/index.ts';
+import { anyIndex, getAdvice, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
 import { describeChange, openExisting, withFile } from '../files.ts';
@@ -13,6 +13,7 @@ import { readSeedVote } from '../seed-vote.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
 import { findBootHistoryDamage } from '../starts.ts';
+import { rejectUnfinishedMove } from '../unmerged.ts';
 import { wasDataDirUsed } from '../used.ts';
 import { checkValues } from './check-values.ts';
 import { CorruptError, type Damage, isLaterRelease, rejoinAsNewAdvice } from './corrupt.ts';
@@ -98,6 +99,7 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
   };
   const identity = await attempt(() => readIdentity(disk));
   await new IntentFile(disk).permit('start');
+  await rejectUnfinishedMove(disk);
   const rejoin = await attempt(() => readRejoinNote(disk));
   const known = identity !== null || problems.length > 0;
   if (!known && rejoin === null)
@@ -257,7 +259,8 @@ function listProblems({ scannedLog, snapshots, suspect }: ExaminedDataDir): Data
       means: 'a crash interrupted a write that was never acknowledged; the next start truncates it',
     });
   }
-  if (suspect !== null && scannedLog.suspect === null) {
+  // `anyIndex` records that a peer took the directory for an outdated copy. Its files are intact.
+  if (suspect !== null && suspect.index !== anyIndex && scannedLog.suspect === null) {
     problems.push({
       file: dataDirNames.hardState,
       offset: 0,

@@ -1,6 +1,6 @@
 // Reads and evaluates a data directory without modifying it. Recovery acts on the result, and
 // `check` reports it.
-import { anyIndex, bootNumber, type LogIndex, type Membership, term } from '../../../base/index.ts';
+import { bootNumber, type LogIndex, type Membership, term } from '../../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
 import { findUnsupportedVersion } from '../../../protocol/index.ts';
@@ -99,13 +99,9 @@ export async function examineDataDir(
     findSnapshotConflict(snapshot, scannedLog),
   ]);
   const suspect = evidence === null || isAtLeastAsUpToDate(end, evidence) ? null : evidence;
-  // A node that resumes from an outdated copy must accept a leader that lacks its committed entries.
-  const lastCommitted =
-    suspect?.index === anyIndex
-      ? undefined
-      : entries.findLast(
-          ({ index, term }) => index === committed?.index && term === committed.term,
-        );
+  const lastCommitted = entries.findLast(
+    ({ index, term }) => index === committed?.index && term === committed.term,
+  );
   return {
     segmentFiles,
     snapshots,

@@ -8,14 +8,24 @@ import { readLayout } from '../format/snapshot-format.ts';
 import { readHardState } from '../hard-state.ts';
 import type { Identity } from '../identity.ts';
 import { createSnapshotSource } from '../snapshots.ts';
-import { type AppliedLog, applyLog, listFilesRead, repairFromLog } from './apply-log.ts';
+import {
+  type AppliedLog,
+  applyLog,
+  listFilesRead,
+  type OnEvents,
+  repairFromLog,
+} from './apply-log.ts';
 import { examineDataDir } from './examine.ts';
 import { readTailCopy, withTailRewritten } from './rewrite-tail.ts';
 
 export type ReplayedLog = AppliedLog & { readonly recovered: RecoveredState };
 
 /** The values of the resulting state cannot be read. @throws ERR_DISK_CORRUPT */
-export async function previewRecovery(disk: Disk, identity: Identity): Promise<ReplayedLog> {
+export async function previewRecovery(
+  disk: Disk,
+  identity: Identity,
+  onEvents?: OnEvents,
+): Promise<ReplayedLog> {
   const saved = (await readHardState(disk, identity.nodeId)).latestSlot.state;
   const tail = await readTailCopy(disk);
   const asAtStart =
@@ -27,8 +37,8 @@ export async function previewRecovery(disk: Disk, identity: Identity): Promise<R
   );
   const path = snapshots.intact.find(({ meta }) => meta === snapshot)?.path;
   const applied = await (path === undefined
-    ? applyLog(new Values(), emptyTree(), entries)
-    : withSnapshot(disk, path, (source, files) => previewLog(source, files, entries)));
+    ? applyLog(new Values(), emptyTree(), entries, onEvents)
+    : withSnapshot(disk, path, (source, files) => previewLog(source, files, entries, onEvents)));
   return {
     ...applied,
     recovered: { hardState: saved, bootNumber: saved.boot, snapshot, entries, suspect },
@@ -52,11 +62,12 @@ export async function previewLog(
   source: SnapshotSource,
   files: ValueFiles,
   entries: readonly Entry[],
+  onEvents?: OnEvents,
 ): Promise<AppliedLog> {
   const values = new Values(files);
   const state = await readSnapshot(values, source);
   await repairFromLog(values, listFilesRead(state, entries), async (file, body) =>
     file.restoreBody(body),
   );
-  return applyLog(values, state, entries);
+  return applyLog(values, state, entries, onEvents);
 }

@@ -1,4 +1,11 @@
-import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../../base/index.ts';
+import {
+  type Advice,
+  anyIndex,
+  getAdvice,
+  isMismatch,
+  isVoter,
+  limits,
+} from '../../../../base/index.ts';
 import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
 import { repeat } from '../../../../io/async/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
@@ -247,12 +254,23 @@ function movedAdvice({ peers }: NodeStatus, { joinOptions }: Advice): string {
     : '';
 }
 
+/** Returns true if each other voter has a link, or has rejected one because of a data directory. */
+function areOtherVotersRunning({ peers, raft: { membership } }: NodeStatus): boolean {
+  const others = peers.filter(({ id }) => isVoter(membership, id));
+  return (
+    membership.voters.length > 0 &&
+    others.every(({ isLinked, trouble }) => isLinked || trouble?.includes('data directory:'))
+  );
+}
+
 function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition[] {
   const { raft, isDiskFull, isDataDirectoryOutdated, replica, awaitedConfirmers } = status;
   const { suspect, leader } = raft;
   const syncMs = host.sustainedSyncMs();
   const advice = getAdvice(host.program);
   const startVoters = `${mismatchAdvice(status)}${movedAdvice(status, advice)}start the missing voters: ${advice.showStatus} lists them`;
+  const areVotersRunning = areOtherVotersRunning(status);
+  const followStatus = `follow the advice of ${advice.showStatus}`;
   return [
     ...(isDiskFull ? [{ ...createDiskFullAlarm(status, host), raiseAfterMs: 0 }] : []),
     ...(syncMs >= limits.slowSyncMs
@@ -265,23 +283,29 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
       : []),
     ...(suspect === null
       ? []
-      : createCondition(
-          'suspect',
-          `acknowledged log data ${suspect.index === anyIndex ? '' : `up to index ${suspect.index} `}of term ${suspect.term} can no longer be read`,
-          `start the other voters, which will bring this node up to date. Then check this disk: ${advice.checkDirectory}`,
-        )),
+      : suspect.index === anyIndex
+        ? createCondition(
+            'suspect',
+            `this node may lack acknowledged entries up to term ${suspect.term}, because a data directory was reverted or copied`,
+            `no action is needed once the cluster has a leader; otherwise ${followStatus}`,
+          )
+        : createCondition(
+            'suspect',
+            `acknowledged log data up to index ${suspect.index} of term ${suspect.term} can no longer be read`,
+            `${areVotersRunning ? 'wait for' : 'start'} the other voters, which will bring this node up to date. Then check this disk: ${advice.checkDirectory}`,
+          )),
     ...(isDataDirectoryOutdated
       ? createCondition(
           'older-copy',
-          "this node's data directory is an outdated copy: the node does not participate until it has a new id",
-          'no action is needed if this clears within a minute; otherwise start the missing voters, and see docs/operations/troubleshooting.md, "An outdated data directory"',
+          "this node's data directory is an outdated copy, or has another history than the cluster: the node does not participate",
+          `no action is needed if this clears within a minute; otherwise ${followStatus}, and see docs/operations/troubleshooting.md, "An outdated data directory"`,
         )
       : []),
     ...(awaitedConfirmers !== null && !isDataDirectoryOutdated
       ? createCondition(
           'start-unconfirmed',
-          `this node has just started and is waiting for a majority to confirm that its data directory is current; no response from: ${awaitedConfirmers.join(', ')}${formatPeerErrors(status)}`,
-          startVoters,
+          `this node has just started and is waiting for a majority to confirm that its data directory is current; no confirmation from: ${awaitedConfirmers.join(', ')}${formatPeerErrors(status)}`,
+          areVotersRunning ? followStatus : startVoters,
           leaderlessMs,
         )
       : []),
@@ -300,8 +324,10 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
     ...(leader === null && replica === null
       ? createCondition(
           'no-leader',
-          `this node has no leader: a majority of voters is down, or this node is cut off${formatPeerErrors(status)}`,
-          `${startVoters}. If their data directories are lost, ${advice.recoverQuorum}`,
+          `this node has no leader: ${areVotersRunning ? 'the voters run, but do not elect one' : 'a majority of voters is down, or this node is cut off'}${formatPeerErrors(status)}`,
+          areVotersRunning
+            ? followStatus
+            : `${startVoters}. If their data directories are lost, ${advice.recoverQuorum}`,
           leaderlessMs,
         )
       : []),
