@@ -3,6 +3,7 @@ import { Client, type ClientOptions } from '../client/index.ts';
 import type { CopyReport } from '../server/backup/index.ts';
 import { votersInNewestLog } from './blocked.ts';
 import { Checkers } from './checkers/checkers.ts';
+import { KeptWritesChecker } from './checkers/kept-writes.ts';
 import { type ExpectedCopyState, RollbackChecker } from './checkers/old-copies.ts';
 import { drawCopyOnWrite } from './disk/copy-on-write.ts';
 import type { SimDirectory } from './disk/directory-tree.ts';
@@ -63,6 +64,7 @@ export class SimCluster {
   readonly checkers: Checkers;
   readonly rollbackChecker: RollbackChecker;
   readonly machines: Machine[] = [];
+  readonly keptWritesChecker = new KeptWritesChecker(this.machines);
   /** The backup store, or `null` if the run has no backup. */
   readonly backupStore: SimStore | null;
   /** The progress reports from the backup copiers of the original machines. */
@@ -103,6 +105,8 @@ export class SimCluster {
     'clientsClosedUnderLock',
     'oldCopies',
     'clones',
+    /** Acknowledged writes that a revert left only in `aside/`. */
+    'writesSetAside',
     'replicaFaults',
     /** Total losses followed by a restore from backup. */
     'returns',
@@ -188,6 +192,7 @@ export class SimCluster {
     });
     this.rollbackChecker = new RollbackChecker(
       this.checkers,
+      this.keptWritesChecker,
       () => world.nowMs,
       (id) => this.#getSaveDelayMsMax(id),
     );
@@ -411,7 +416,9 @@ export class SimCluster {
    * machine's.
    */
   restoreOldCopy(machine: Machine, { disk, expectedState }: OldCopy): void {
-    machine.disk.directoryTree.restoreCopy(disk);
+    this.keptWritesChecker.replaceDirectory(machine, expectedState.ownerId, () =>
+      machine.disk.directoryTree.restoreCopy(disk),
+    );
     machine.dataDirectoryOwner = expectedState.ownerId;
     this.machinesThatLostData.add(machine);
     this.rollbackChecker.onRolledBack(machine.name, expectedState);
@@ -508,7 +515,7 @@ export class SimCluster {
       }
       // Follow the advice in the error: delete the data directory and return as a new node.
       this.rollbackChecker.onDataDirectoryAbandoned();
-      machine.loseDataDirectory();
+      this.keptWritesChecker.replaceDirectory(machine, null, () => machine.loseDataDirectory());
     }
     this.startMachineLater(machine, restartMs);
   }

@@ -187,6 +187,7 @@ export function findCoverageGaps(
   for (const [name, floor] of Object.entries({
     ...floors,
     ...(shards && floorsWithShards),
+    ...(oldCopies && { writesSetAside: 30 }),
     ...floorsWithImages,
   })) {
     if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))

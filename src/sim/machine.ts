@@ -514,7 +514,10 @@ function observedLinks(
         },
         onHandshakeReport: (peer, ...what) => {
           witness.onPeerStartsReceived(name, peer);
-          return events.onHandshakeReport(peer, ...what);
+          const refusal = events.onHandshakeReport(peer, ...what);
+          if (refusal?.includes('runs on an outdated copy'))
+            witness.onOutdatedCopyFound?.(name, refusal.includes(peer) ? peer : name.node);
+          return refusal;
         },
       }),
     setPeers: (addresses) => links.setPeers(addresses),

@@ -49,7 +49,8 @@ export type StepKind =
   | 'overrule'
   | 'oldCopy'
   | 'oldCopies'
-  | 'clone';
+  | 'clone'
+  | 'staleQuorum';
 
 /** One action on the cluster, `atMs` after the bootstrap. */
 export type PlanStep = {
@@ -101,6 +102,8 @@ export type Plan = {
   readonly etcd?: EtcdPlan;
   /** If true, operators change the members through the etcd API. */
   readonly hasMemberCalls?: boolean;
+  /** If true, machines are rolled back to copies of their data directories. */
+  readonly hasOldCopies?: boolean;
   /** If true, the cluster starts as those of `doozer-etcd` do. */
   readonly hasInitialMembers?: boolean;
 };
@@ -348,6 +351,9 @@ function drawOverrule(seed: number, { voters, bad, lengthMs }: RunShape): PlanSt
 /** A run length that leaves time to detect a rollback to a copy taken from a running node. */
 const longRunMs = 30_000;
 
+/** The three phases of the step `staleQuorum` must each outlast a start and an election. */
+const staleQuorumMs = 10_500;
+
 /**
  * Adds rollback steps, from a separate PRNG. Disk corruption is disabled, because tracking which
  * node holds which data is hard enough without it.
@@ -362,10 +368,12 @@ function withOldCopies(plan: Plan): Plan {
     const kind = drawWeighted([{ oldCopy: 3, oldCopies: 1, clone: 1 }], prng);
     return stepAt(prng, atMs, kind, below(lengthMs - atMs));
   });
+  const stale = below(3) === 0 ? [stepAt(prng, below(1000), 'staleQuorum', staleQuorumMs)] : [];
   return {
     ...plan,
-    shape: { ...shape, bad: null, lengthMs },
-    steps: [...steps, ...copies],
+    hasOldCopies: true,
+    shape: { ...shape, bad: null, lengthMs: Math.max(lengthMs, stale.length * staleQuorumMs) },
+    steps: [...steps, ...copies, ...stale],
   };
 }
 

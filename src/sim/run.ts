@@ -22,6 +22,7 @@ import { sampleStaleness } from './sample-ages.ts';
 import { Simulation, type SimulationOptions } from './simulation.ts';
 import { sleep, until } from './until.ts';
 import { Violation } from './witness.ts';
+import { writeKeptFiles } from './workloads/kept-writes.ts';
 import { endWorkload, runWorkload } from './workloads/run-workload.ts';
 import type { Task, WorkloadKind, WorkloadPlan } from './workloads/tasks.ts';
 import { writeUntilAcknowledged } from './write-until-acknowledged.ts';
@@ -105,6 +106,7 @@ export class Run extends Simulation {
     this.#cluster.net.settings = shape.net;
     this.#replicas?.start();
     this.#startWorkloads();
+    if (this.#plan.hasOldCopies) writeKeptFiles(this.#cluster).catch((error) => this.fail(error));
     if (this.#plan.hasMemberCalls) this.#startMemberOperators();
     this.#sampleStaleness();
     this.#plan.steps.forEach((step, i) => {
@@ -124,6 +126,7 @@ export class Run extends Simulation {
     const isDrained = isAlive && (await this.#tryAwaitConvergence(core));
     this.#cluster.reportStateChanges();
     this.#runFinalChecks(isDrained);
+    await this.#checkKeptWrites();
     const checksSlowLink = this.#plan.seed % slowLinkEveryRuns === 3;
     if (checksSlowLink && isDrained && this.#hasNoPermanentDataLoss)
       await checkSlowLink(
@@ -144,6 +147,12 @@ export class Run extends Simulation {
       checkers.finish(isDrained);
       this.#cluster.history.issuedKeys.check();
     } else coverageCounts.givenUp++;
+  }
+
+  async #checkKeptWrites(): Promise<void> {
+    const { keptWritesChecker, coverageCounts, machinesThatLostData } = this.#cluster;
+    if (machinesThatLostData.size === 0) keptWritesChecker.checkNoAlarm();
+    if (this.#plan.hasOldCopies) coverageCounts.writesSetAside += await keptWritesChecker.check();
   }
 
   #startWorkloads(): void {

@@ -39,6 +39,8 @@ export type NodeObserver = {
    * detect outdated data directories.
    */
   readonly onPeerStartsReceived: (instance: InstanceId, peer: NodeId) => void;
+  /** A handshake showed the node that the data directory of `id`, which may be its own, is outdated. */
+  readonly onOutdatedCopyFound?: (instance: InstanceId, id: NodeId) => void;
   /** The node received a frame from a peer, at `localMs` on its own clock. */
   readonly onReceive: (instance: InstanceId, from: NodeId, localMs: number) => void;
   /** The node's tree advanced. Called at most once per action. */

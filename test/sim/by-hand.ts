@@ -3,7 +3,11 @@
 import { decodeUtf8, type NodeId } from '../../src/base/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { slotPath } from '../../src/core/paths/index.ts';
+import { listLastWrites, listUnmergedCopies } from '../../src/server/wal/index.ts';
+import { openForReading } from '../../src/server/wal/leftovers.ts';
 import { type OldCopy, SimCluster } from '../../src/sim/cluster.ts';
+import { forEachFile } from '../../src/sim/disk/directory-tree.ts';
+import { memoryDisk } from '../../src/sim/disk/memory-disk.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { calmSettings } from '../../src/sim/net/network.ts';
 import { drawPlan, type RunShape } from '../../src/sim/plan.ts';
@@ -155,6 +159,24 @@ export class ScriptedCluster extends Stage {
   async read(prefix: string, i = 0): Promise<string | null> {
     const file = await this.done(this.client.get(`/${prefix}/${i}`));
     return file === null ? null : decodeUtf8(file.body);
+  }
+
+  /** Lists the copies in `aside/` of all machines that raise the alarm, with the first names of their paths. */
+  async unmerged(): Promise<Record<string, string[]>> {
+    const found = {};
+    for (const machine of this.cluster.machines) {
+      const files = new Map();
+      forEachFile(machine.disk.directoryTree.root, (path, image) =>
+        files.set(path, image.read(0, image.size)),
+      );
+      const disk = memoryDisk(files);
+      for (const copy of await listUnmergedCopies(disk)) {
+        const writes = await listLastWrites(openForReading(disk, copy));
+        const names = writes.map(({ path }) => path.split('/')[1]);
+        found[machine.name] = [...new Set([...(found[machine.name] ?? []), ...names])];
+      }
+    }
+    return found;
   }
 
   /** Returns the id of the node that runs, or last ran, on the machine. */

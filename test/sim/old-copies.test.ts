@@ -53,6 +53,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.write('after');
     expect(await script.read('w', 99)).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('does not form a quorum with a peer that detects the rollback', async () => {
@@ -68,6 +69,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     script.start('A');
     expect(await script.read('w')).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('forms a quorum with a peer that cannot detect the rollback, which loses later writes', async () => {
@@ -105,6 +107,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     script.heal();
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('next')).toBe('next');
+    expect(await script.unmerged()).toEqual({ C: ['w'] });
   });
 
   test('is detected as outdated even after it has restarted so often that its boot number exceeds the one that its peers know', async () => {
@@ -123,6 +126,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('w')).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('is detected as outdated from what its peers have persisted, even if it did not restart after the copy was taken', async () => {
@@ -139,6 +143,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('w2', 19)).toBe('w2');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('keeps its vote but reports possible data loss if the only other voter needs it for a quorum', async () => {
@@ -152,6 +157,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     expect(script.id('B')).toBe(id);
     expect(await script.read('w', 19)).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('waits for all voters if all were rolled back, and the longest log wins', async () => {
@@ -213,6 +219,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.until(() => votesUnderNewId(script, 'A', id));
     expect(await script.read('w')).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('finds its peers through its attach addresses if it was the sole member and has moved', async () => {
@@ -229,6 +236,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     );
     expect(await script.read('w')).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('gets a new id if it was the sole member and the original is still running', async () => {
@@ -263,6 +271,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     );
     expect(script.leader).toBe(null);
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test.each([1, 7, 8, 12])(
@@ -286,6 +295,7 @@ describe('a voter on an outdated copy of its data directory', () => {
       );
       expect(await script.read('x')).toBe('x');
       expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+      expect(await script.unmerged()).toEqual({});
     },
   );
 
@@ -306,6 +316,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect(await script.read('w')).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('gets a new id on another machine while the running original keeps its vote', async () => {
@@ -323,6 +334,7 @@ describe('a voter on an outdated copy of its data directory', () => {
     expect(script.id('A')).toBe(id);
     expect(await script.read('w')).toBe('w');
     expect(script.cluster.rollbackChecker.permanentLossReason).toBe(null);
+    expect(await script.unmerged()).toEqual({});
   });
 
   test('does not block the cluster if the copy starts on another machine before the original node starts', async () => {
@@ -373,6 +385,7 @@ describe('a directory of a copied cluster that has run on its own', () => {
     startOn(script, 'C', copies);
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect([await script.read('real'), await script.read('copy')]).toEqual(['real', null]);
+    expect(await script.unmerged()).toEqual({ C: ['copy'] });
   });
 
   test('yields to serving voters that have not seen its node since the copy', async () => {
@@ -387,6 +400,7 @@ describe('a directory of a copied cluster that has run on its own', () => {
     startOn(script, 'C', copies);
     await script.until(() => votesUnderNewId(script, 'C', id));
     expect([await script.read('real'), await script.read('copy')]).toEqual(['real', null]);
+    expect(await script.unmerged()).toEqual({ C: ['copy'] });
   });
 
   test('makes a running voter rejoin once it runs on a majority', async () => {
@@ -401,6 +415,7 @@ describe('a directory of a copied cluster that has run on its own', () => {
     startOn(script, 'BC', copies);
     await script.until(() => votesUnderNewId(script, 'A', id) && script.haveCaughtUp());
     expect([await script.read('real'), await script.read('copy')]).toEqual([null, 'copy']);
+    expect(await script.unmerged()).toEqual({ A: ['real'] });
   });
 
   test('does not overrule a running spare as the only voter', async () => {

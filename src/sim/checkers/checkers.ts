@@ -21,6 +21,7 @@ import { ElectionChecker } from './election.ts';
 import { EventTable } from './events.ts';
 import { FeedChecker } from './feed.ts';
 import { checkFencing } from './fencing.ts';
+import { keptDirectory } from './kept-writes.ts';
 import { LeaseChecker } from './leases.ts';
 import { LocalReadChecker } from './local-reads.ts';
 import { MembershipChecker } from './membership.ts';
@@ -369,6 +370,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
 /** Returns true for paths that the nodes, the run driver or the etcd clients also write to. */
 const isShared = (path: string): boolean =>
   path === '/alive' ||
+  path.startsWith(`${keptDirectory}/`) ||
   isInEtcd(path) ||
   path === controlDirectory ||
   path.startsWith(`${controlDirectory}/`);

@@ -5,6 +5,7 @@ import type { PeerFrame } from '../../protocol/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
 import { type InstanceId, type NodeObserver, Violation } from '../witness.ts';
 import type { Checkers } from './checkers.ts';
+import type { KeptWritesChecker } from './kept-writes.ts';
 import { emptyCopy, type LogCopy } from './node-log.ts';
 import { StartHistory } from './start-history.ts';
 
@@ -35,14 +36,15 @@ type DuplicateNode = {
  * a peer that it met can detect the rollback and the others have a quorum without it.
  *
  * If no peer can detect it, or only copies remain, acknowledged data may be lost permanently. From
- * then on the only rules checked are that a term has one leader and, in `Run`, that all nodes agree
- * in the end.
+ * then on the only rules checked are that a term has one leader and, in `Run`, `keptWrites` and that
+ * all nodes agree in the end.
  *
  * This class sits between the machines and the other checkers, and hides from them any copy that
  * runs alongside the original node.
  */
 export class RollbackChecker implements NodeObserver {
   readonly #checkers: Checkers;
+  readonly #keptWrites: KeptWritesChecker;
   readonly #startHistory: StartHistory;
   readonly #now: () => number;
   /** Nodes that have ever run on an outdated copy. */
@@ -74,8 +76,14 @@ export class RollbackChecker implements NodeObserver {
   permanentLossReason: string | null = null;
   #mayTermHaveTwoLeaders = false;
 
-  constructor(checkers: Checkers, now: () => number, savedWithinMs: (id: NodeId) => number) {
+  constructor(
+    checkers: Checkers,
+    keptWrites: KeptWritesChecker,
+    now: () => number,
+    savedWithinMs: (id: NodeId) => number,
+  ) {
     this.#checkers = checkers;
+    this.#keptWrites = keptWrites;
     this.#now = now;
     this.#startHistory = new StartHistory(now, savedWithinMs);
   }
@@ -276,6 +284,9 @@ export class RollbackChecker implements NodeObserver {
   };
 
   readonly onSaveStarted = (instanceId: InstanceId, batch: PersistRequest): void => {
+    if (batch.snapshot !== null || batch.truncateFrom !== null)
+      this.#keptWrites.onDiscard(instanceId);
+    this.#keptWrites.onParticipation(instanceId);
     this.#checkParticipation(instanceId);
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onSaveStarted(instanceId, batch);
   };
@@ -285,6 +296,7 @@ export class RollbackChecker implements NodeObserver {
   };
 
   readonly onSent = (instanceId: InstanceId, to: NodeId, frame: PeerFrame): void => {
+    this.#keptWrites.onParticipation(instanceId);
     this.#checkParticipation(instanceId, true);
     if (frame.messages.length === 0) return;
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onSent(instanceId, to, frame);
@@ -300,6 +312,9 @@ export class RollbackChecker implements NodeObserver {
   readonly onPeerStartsReceived = (instanceId: InstanceId, peer: NodeId): void => {
     this.#startHistory.onPeerStartsReceived(instanceId, peer);
   };
+
+  readonly onOutdatedCopyFound = (instanceId: InstanceId, id: NodeId): void =>
+    this.#keptWrites.onDetected(instanceId, id);
 
   readonly onApplied = (instanceId: InstanceId, view: TreeState): void => {
     const { outgoing, voters } = view.membership;
@@ -320,6 +335,7 @@ export class RollbackChecker implements NodeObserver {
   };
 
   readonly onSnapshotInstalled = (instanceId: InstanceId, oldest: number): void => {
+    this.#keptWrites.onDiscard(instanceId);
     if (this.shouldCheckInstance(instanceId))
       this.#checkers.onSnapshotInstalled(instanceId, oldest);
   };
@@ -333,6 +349,7 @@ export class RollbackChecker implements NodeObserver {
     this.#checkers.onEntriesSentFromDisk?.(count);
 
   readonly onDataSetAside = (instanceId: InstanceId): void => {
+    this.#keptWrites.onDiscard(instanceId);
     // The instance is giving way to another instance with the same node id, which runs on a
     // different copy of the data directory.
     for (const other of this.#runningInstances)

@@ -21,6 +21,7 @@ import { changeDirectoryQuota } from './directory-quotas.ts';
 import { restartLastHolder } from './last-holder.ts';
 import { overrule } from './overrule.ts';
 import { throttle } from './slow-links.ts';
+import { formStaleQuorum } from './stale-quorum.ts';
 
 type StepHandler = (cluster: SimCluster, machine: Machine, step: PlanStep) => void;
 
@@ -244,6 +245,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
   oldCopy: copyFolders,
   oldCopies: copyFolders,
   clone: copyFolders,
+  staleQuorum: formStaleQuorum,
 
   // Operators
   attach: (cluster, _, { choice }) => {

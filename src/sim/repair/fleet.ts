@@ -2,6 +2,7 @@ import type { NodeId } from '../../base/index.ts';
 import { Client } from '../../client/index.ts';
 import type { InstanceOptions } from '../../server/lifecycle/index.ts';
 import { Checkers } from '../checkers/checkers.ts';
+import { KeptWritesChecker } from '../checkers/kept-writes.ts';
 import { RollbackChecker } from '../checkers/old-copies.ts';
 import { SimDisk } from '../disk/disk.ts';
 import { ClientHistory } from '../history.ts';
@@ -60,6 +61,7 @@ export class Fleet {
     });
     this.#observer = new RollbackChecker(
       this.checkers,
+      new KeptWritesChecker(this.machines),
       () => world.nowMs,
       () => 150,
     );

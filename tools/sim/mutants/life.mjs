@@ -151,4 +151,25 @@ export const life = [
     test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
   },
+  {
+    id: 'outvoted-log-not-kept',
+    bug: 'a node that the others need discards its conflicting log instead of setting it aside',
+    file: 'src/server/wal/unmerged.js',
+    wanted: { oldCopies: true },
+    edits: [['await disk.rename(name, ', 'await disk.remove(name, ']],
+  },
+  {
+    id: 'contested-log-overwritten',
+    bug: 'after a revert, a snapshot replaces a log that may have acknowledged writes',
+    file: 'src/core/raft/snapshots.js',
+    test: 'test/sim/kept-writes.test.ts',
+    edits: [['else if (isLogContested(raft)) {', 'else if (false) {']],
+  },
+  {
+    id: 'leaves-while-attaching',
+    bug: 'a node leaves while its request to attach is pending, which then adds a dead spare',
+    file: 'src/server/lifecycle/node-instance.js',
+    test: 'test/sim/kept-writes.test.ts',
+    edits: [['await this.#joiner.awaitPendingRequest();', '']],
+  },
 ];
