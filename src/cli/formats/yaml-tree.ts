@@ -14,6 +14,7 @@ import { tooDeepError, tooManyKeysError } from './format.ts';
 const heapBytes = {
   scalar: 150,
   scalarLine: 200,
+  line: 100,
   pair: 40,
   collection: 320,
   flowItem: 400,
@@ -80,9 +81,18 @@ function checkParser(lexeme: string, parser: Parser): void {
 }
 
 /** Returns the documents, with at least the first error. Every scalar is text. @throws InputError */
-export const parseYamlDocuments = (text: string): Document.Parsed[] =>
-  readYaml(text, {
+export function parseYamlDocuments(text: string): Document.Parsed[] {
+  // The composer joins comments and blank lines piece by piece.
+  let lineCount = 0;
+  return readYaml(text, {
     ...textScalars,
-    onLexeme: checkParser,
-    onDocument: ({ value }) => checkMemory(measureNode(value)),
+    onLexeme: (lexeme, parser) => {
+      if (lexeme === '\n') lineCount++;
+      checkParser(lexeme, parser);
+    },
+    onDocument: ({ value }) => {
+      checkMemory(measureNode(value) + lineCount * heapBytes.line);
+      lineCount = 0;
+    },
   }).filter(({ contents }) => contents !== null);
+}

@@ -42,6 +42,7 @@ const cases = [
   ['yaml', noMemory, () => `a: "${'x'.repeat(3_000_000)}"`],
   ['yaml', noMemory, () => `a: |\n${' x\n'.repeat(750_000)}`],
   ['properties', noMemory, () => `a=${'\\t'.repeat(2_000_000)}`],
+  ['yaml', noMemory, () => `a: 1\n${'#\n'.repeat(218_750)}`],
   ['toml', noMemory, () => `a = ${formatItems(400_000)}`],
   ['properties', noMemory, () => 'a=1\n'.repeat(900_000)],
 ];
