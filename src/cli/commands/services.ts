@@ -73,7 +73,7 @@ async function describeHolds(context: Context, service: string): Promise<string>
   const table = await fetchGatewayTable(context, admin);
   if (table === null && options.admin === undefined)
     return 'a gateway may still use an instance whose registration has expired; to check, run this command on its machine';
-  if (table === null) return `the gateway at ${admin} does not respond`;
+  if (table === null) return `the gateway at ${admin} does not return its table`;
   const held = (table.services.get(service) ?? []).flatMap(
     ({ instance }) => instance?.address ?? [],
   );
