@@ -29,7 +29,7 @@ const allKeys = { key: '/registry/', rangeEnd: '/registry0' };
 export const limitToPod = (limitMib: number): string[] => [
   'env',
   // The heap that V8 chooses in a container of 256 or 512 MiB. It does not see `ulimit -d`.
-  `NODE_OPTIONS=--max-old-space-size=256 --max-semi-space-size=${limitMib / 128}`,
+  `NODE_OPTIONS=--max-old-space-size=256 --max-semi-space-size=${Math.ceil(limitMib / 128)}`,
   ...limitMemory(limitMib),
 ];
 
