@@ -57,8 +57,8 @@ export function oldSpaceBytes(options: string, heapLimit: number, memoryBytes: n
   return heapLimit - (isDivided || young >= heapLimit ? heapLimit / 5 : young);
 }
 
-/** `ulimit -d` and `-v` also count reserved pages, such as thread stacks, which hold no data. */
-export function ulimitBytes(limitsFile: string, statusFile: string): number {
+/** Returns the bytes that each `ulimit` leaves. They also count reserved pages, which hold no data. */
+function readUlimits(limitsFile: string, statusFile: string): { data: number; addresses: number } {
   const status = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+([0-9]+) kB`, 'm').exec(statusFile)?.[1] ?? 0) * 1024;
   const usable = (limit: string, reserved: string): number => {
@@ -66,7 +66,28 @@ export function ulimitBytes(limitsFile: string, statusFile: string): number {
     if (max === undefined) return Number.POSITIVE_INFINITY;
     return Number(max) - Math.max(0, status(reserved) - status('RssAnon'));
   };
-  return Math.min(usable('data size', 'VmData'), usable('address space', 'VmSize'));
+  return { data: usable('data size', 'VmData'), addresses: usable('address space', 'VmSize') };
+}
+
+export function ulimitBytes(limitsFile: string, statusFile: string): number {
+  const { data, addresses } = readUlimits(limitsFile, statusFile);
+  return Math.min(data, addresses);
+}
+
+/** What a worker thread reserves on Node 26, however small its `resourceLimits` are. */
+const threadBytes = { data: 80 * mib, addresses: 450 * mib };
+/** The memory budget does not plan for threads, so each may take only this share of a limit. */
+const threadShareMax = 1 / 8;
+
+/** Returns false if a `ulimit` is too low for an optional thread. V8 ends the process when it hits one. */
+export function hasRoomForThread(): boolean {
+  const { data, addresses } = readUlimits(
+    readIfPossible('/proc/self/limits'),
+    readIfPossible('/proc/self/status'),
+  );
+  return (
+    threadBytes.data <= data * threadShareMax && threadBytes.addresses <= addresses * threadShareMax
+  );
 }
 
 function readIfPossible(path: string): string {

@@ -4,6 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { assert, limits } from '../../base/index.ts';
 import type { FileRange } from '../interfaces/index.ts';
 import { SystemFile } from './file.ts';
+import { hasRoomForThread } from './memory.ts';
 
 /** With two threads, a short read does not wait for a long one. */
 const threadsMax = 2;
@@ -93,6 +94,8 @@ class ReaderThread {
 
 export class RangeReader {
   readonly #threads = new Set<ReaderThread>();
+  /** Stays false, so that later reads do not check the limits again. */
+  #hasRoom = true;
 
   /** See `Disk.readRanges`. */
   async read(ranges: readonly FileRange[]): Promise<(Uint8Array | null)[]> {
@@ -124,6 +127,8 @@ export class RangeReader {
     );
     if (leastBusy?.pendingCallbacks.length === 0 || this.#threads.size >= threadsMax)
       return leastBusy;
+    this.#hasRoom &&= hasRoomForThread();
+    if (!this.#hasRoom) return leastBusy;
     try {
       const thread: ReaderThread = new ReaderThread(() => this.#threads.delete(thread));
       this.#threads.add(thread);

@@ -1,4 +1,5 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdtempDisposableSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -54,3 +55,25 @@ test.runIf(process.platform === 'linux')('reads nearby ranges with one call', as
   // Starting a thread reads too.
   expect(countReads() - before).toBeLessThan(ranges.length / 4);
 });
+
+test.runIf(process.platform === 'linux')(
+  'reads under a ulimit that has no room for a thread',
+  () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), 'doozer-ranges-'));
+    writeFileSync(join(directory.path, 'a'), 'abcdef');
+    const module = new URL('../../../dist/src/io/system/index.js', import.meta.url);
+    const script = `
+    const disk = await (await import('${module}')).openDisk(process.argv[1]);
+    const file = await disk.open('a', 'read');
+    const reservedKib = /VmData:\\s+(\\d+)/.exec(fs.readFileSync('/proc/self/status', 'latin1'))[1];
+    const [bytes] = await disk.readRanges([{ file, position: 2, length: 3 }]);
+    await file.close();
+    console.log(JSON.stringify({ reservedKib: Number(reservedKib), text: String(Buffer.from(bytes)) }));`;
+    const run = (limitKib: number | 'unlimited') => {
+      const shell = `ulimit -d ${limitKib}; exec "$0" "$@"`;
+      const words = ['-c', shell, process.execPath, '-e', script, directory.path];
+      return JSON.parse(execFileSync('/bin/sh', words, { encoding: 'utf8' }));
+    };
+    expect(run(run('unlimited').reservedKib + 40 * 1024).text).toBe('cde');
+  },
+);
