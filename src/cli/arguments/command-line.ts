@@ -12,7 +12,7 @@ export type Dialect = {
   /** The options that every command accepts. */
   readonly globalOptions: readonly Option[];
   /** The name of the option that each further name stands for. */
-  readonly aliases?: ReadonlyMap<string, string>;
+  readonly aliases?: ReadonlyMap<string, string> | undefined;
 };
 
 /** The long name and value of each option, in order. The value of a switch is `true` or `false`. */
@@ -151,7 +151,7 @@ function readOption(
   word: string,
   next: string | undefined,
   options: readonly Option[],
-  { aliases }: Dialect,
+  { aliases }: Pick<Dialect, 'aliases'>,
 ): { readonly given: GivenOptions; readonly length: number } | OptionProblem {
   const [, dashes, name = '', value] = /^(--?)([^-=][^=]*)(?:=(.*))?$/s.exec(word) ?? [];
   if (dashes === undefined) return { reason: `invalid option "${word}"` };
@@ -174,11 +174,29 @@ function readOption(
     const text = value ?? next;
     if (text === undefined)
       return { reason: `option ${spell(name)} needs a value`, optionWithoutValue: option };
+    // An empty variable without quotes leaves the next option in the place of the value.
+    if (value === undefined && isOption(text) && namesOption(text, options, { aliases })) {
+      const [other] = text.split('=');
+      return {
+        reason: `option ${spell(name)} needs a value, but ${other} follows it, as when a variable is not set; if that is the value, write ${spell(name)}=VALUE`,
+      };
+    }
     return { given: [[option.name(), text]], length: value === undefined ? 2 : 1 };
   }
   const isOn = value === undefined || parseGoBoolean(value);
   if (isOn !== null) return { given: [[option.name(), String(isOn)]], length: 1 };
   return { reason: `invalid value "${value}" for ${spell(name)}: expected true or false` };
+}
+
+/** Returns true if `word` is `--`, or one or more of `options`. */
+function namesOption(
+  word: string,
+  options: readonly Option[],
+  dialect: Pick<Dialect, 'aliases'>,
+): boolean {
+  if (word === '--') return true;
+  const read = readOption(word, '', options, dialect);
+  return !('reason' in read) || (read.unknown === undefined && /^--?[^-=]/.test(word));
 }
 
 /** Returns the words for commander's `parse`. */

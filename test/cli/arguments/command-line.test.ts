@@ -31,7 +31,7 @@ describe('parsing a command line', () => {
     ['-l h:1 gateway', 'gateway {listen=h:1} '],
     ['lock -t 1s a -- ls -a --json -- x', 'lock {timeout=1000} a -- ls -a --json -- x'],
     ['lock -- -a -- ls', 'lock {} -a -- ls'],
-    ['elect -value -- web -- ls', 'elect {value=--} web -- ls'],
+    ['elect -value=-- web -- ls', 'elect {value=--} web -- ls'],
     ['run web -local -- node -v', 'run {local=true} web -- node -v'],
     ['access -read /a add web', 'access add {read=/a} web'],
     ['gateway -l=h:1 -l h:2', 'gateway {listen=h:1,h:2} '],
@@ -53,13 +53,26 @@ describe('parsing a command line', () => {
     ['get /a --json=maybe', 'invalid value "maybe" for --json: expected true or false'],
     ['put /a 1 -mesage x', 'unknown option -mesage; did you mean --message?'],
     ['put /a -5s -m ---json', 'put {message=---json} /a -5s'],
-    ['elect --value -a web', 'elect {value=-a} web'],
+    ['elect --value=-a web', 'elect {value=-a} web'],
+    ['elect --value -x web', 'elect {value=-x} web'],
     ['lease timetolive 5', 'lease show {} 5'],
     ['backup init --at nonsense dir', 'unknown option --at; it is an option of "backup get"'],
     ['--user root:pw get /a', expect.not.stringContaining('root:pw')],
     ['get ---json /a', 'invalid option "---json"'],
   ])('reads %s', async (line, expected) => {
     expect(await parse(line)).toEqual(expected);
+  });
+
+  it.each([
+    ['import /app x.json --prune --directory-value --dry-run', '--dry-run'],
+    ['undo /a --to 5 --yes --backup -dry-run', '-dry-run'],
+    ['undo /a --backup --dry-run=maybe', '--dry-run'],
+    ['undo /a --backup --to=5', '--to'],
+    ['rm /a -m -rf', '-rf'],
+    ['put /a b -m --json', '--json'],
+    ['elect --value -- web -- ls', '--'],
+  ])('takes no option as a value in %s', async (line, option) => {
+    expect(await parse(line)).toContain(`needs a value, but ${option} follows it`);
   });
 });
 
