@@ -12,6 +12,7 @@ import {
 } from './arguments/cluster-address.ts';
 import { listCommandPath } from './arguments/command-line.ts';
 import { beginChange, describeCommand } from './begin-change.ts';
+import { readInsistence } from './doubts/insistence.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { errorJson, errorText } from './output/errors.ts';
 import { jsonLine } from './output/output.ts';
@@ -58,6 +59,7 @@ export async function runAction<Options>(
   };
   let client: Client | null = null;
   const context: CommandContext<Options> = {
+    ...readInsistence(command),
     terminal,
     isJson,
     isForced: options.force === true,

@@ -1,5 +1,4 @@
 import { type Command, CommanderError } from 'commander';
-import { suggestName, truncateForMessage } from '../base/index.ts';
 import {
   type CommandLine,
   isSwitchOn,
@@ -8,12 +7,8 @@ import {
   toCommanderWords,
 } from './arguments/command-line.ts';
 import { formatHelp } from './arguments/help.ts';
-import {
-  adviseOnCommand,
-  adviseOnOption,
-  toDialect,
-  translateCommandLine,
-} from './arguments/other-tools.ts';
+import { adviseOnOption, toDialect, translateCommandLine } from './arguments/other-tools.ts';
+import { referToHelp, unknownCommandError } from './arguments/unknown-command.ts';
 import { runAction } from './context.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { errorJson, exitStatusFor, formatErrorLine } from './output/errors.ts';
@@ -109,24 +104,6 @@ export async function dispatch(
   } catch (error) {
     throw error instanceof CommanderError ? toCliError(command, error) : error;
   }
-}
-
-const referToHelp = (command: Command): string =>
-  `(see "${listCommandPath(command).join(' ')} --help")`;
-
-function unknownCommandError({ args, command }: CommandLine): CliError {
-  const [name = ''] = args;
-  const names = command.commands.map((one) => one.name());
-  const near = suggestName(name, names);
-  const advice =
-    command.parent === null
-      ? (adviseOnCommand(args) ?? (near && `did you mean "${near}"?`))
-      : `use ${names.join(', ')}`;
-  const hint = advice === null ? '' : `; ${advice}`;
-  return new CliError(
-    `doozer: unknown command "${truncateForMessage(name)}"${hint} ${referToHelp(command)}`,
-    status.usage,
-  );
 }
 
 function optionError(command: Command, { reason, unknown }: OptionProblem): CliError {

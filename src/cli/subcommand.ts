@@ -3,13 +3,14 @@ import type { ChangePurpose, ClusterError } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
 import type { ClusterOptions } from './arguments/cluster-address.ts';
+import type { Insistence } from './doubts/insistence.ts';
 import type { Json } from './output/output.ts';
 import type { Terminal } from './terminal.ts';
 
 export type CommandPurpose = Pick<ChangePurpose, 'action' | 'message'>;
 
 /** The parsed options and the services that are available to a subcommand. */
-export type CommandContext<Options = unknown> = {
+export type CommandContext<Options = unknown> = Insistence & {
   readonly terminal: Terminal;
   /**
    * Returns the shared client, connecting on the first call. `signal` cancels the attempt, and

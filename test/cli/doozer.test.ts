@@ -415,10 +415,17 @@ describe('the doozer command line', () => {
     expect(server.node.hellos).toBe(0);
   });
 
-  it('prints only a usage line as help for an unknown command', async () => {
-    const usage = 'Usage: doozer frobnicate [options]\n\n';
-    expect(await run(['help', 'frobnicate'])).toMatchObject(result(0, usage));
-  });
+  it.each(['frob', 'config frob', 'put frob'])(
+    'rejects the help of the unknown command %s',
+    async (name) => {
+      const errors = expect.stringContaining('unknown command "frob"');
+      expect(await run(['help', ...name.split(' ')])).toMatchObject({
+        status: 127,
+        output: '',
+        errors,
+      });
+    },
+  );
 
   it.each([[[]], [['-r', '5']], [['--']], [['config']]])(
     'prints the usage and exits with 127 for %j',

@@ -89,7 +89,7 @@ export async function dropOldSecrets(
     );
   }
   const inUse = lastSeen && describeOldSecretUse(lastSeen);
-  if (inUse !== null && !context.isForced) {
+  if (inUse !== null && !context.lifts('secret-in-use')) {
     const holders = await describeConnections(context, name);
     const use =
       holders === null

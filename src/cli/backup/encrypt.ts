@@ -9,7 +9,7 @@ export const encrypt: BackupAction = async (context, [url = '']) => {
   if (key === null) throw new CliError('Error: encrypt needs --backup-key FILE', status.usage);
   const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
   const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
-  const isConfirmed = context.options.yes;
+  const isConfirmed = context.lifts('trust-objects');
   const prefixes = await dataPrefixes(backupStore);
   const { requireStoreOwner } = await import('../../io/object-store/index.ts');
   for (const prefix of isConfirmed ? prefixes : []) await requireStoreOwner(store, prefix);

@@ -2,6 +2,7 @@
 import { Command, Option } from 'commander';
 import { type Dialect, helpOption } from '../arguments/command-line.ts';
 import { helpLayout } from '../arguments/help.ts';
+import { addInsistingOptions } from '../doubts/insistence.ts';
 import { type SettingSpec, settingSpecs, variableName } from './names.ts';
 
 export const doozerdExamples = `  doozerd
@@ -143,12 +144,7 @@ of a sole voter's log. Writes that this node lacks are lost permanently.
 
 It is rejected while another member runs, or if the backup has other writes. After a start from disk images, add --force
 for the real cluster, or --copy for a copy.`)
-      .option('--yes', 'start the new epoch instead of only showing the plan')
       .option('--backup <store>', 'the backup store of the cluster, if it has one')
-      .option(
-        '--force',
-        'proceed even if the backup has other writes, and supersede any running cluster',
-      )
       .option(
         '--after-epoch <n>',
         'with --force, fail unless the backup still has this epoch or a later one',
@@ -170,12 +166,9 @@ a lost cluster.`)
       .option('-c, --cluster <name>', 'the name or id of the cluster in the store')
       .option('--at <when>', 'the time or revision to restore (default: the latest state)')
       .option('--replace', 'replace the original cluster, which is permanently lost')
-      .option(
-        '--force',
-        'with --replace, proceed even if the original cluster appears to be running',
-      )
       .option('-l, --listen <addr>', 'the address that the node will listen on'),
   );
+  addInsistingOptions(program);
   return program;
 }
 

@@ -34,7 +34,7 @@ export async function revokeSelected(context: LeaseContext): Promise<number> {
     context.printNotice('doozer: no leases found');
     return status.not;
   }
-  if (!context.options.yes) await confirm(context, leases);
+  if (!context.lifts('revoke-leases')) await confirm(context, leases);
   const revoked = await withoutSession(context, (client) => revokeAll(context, client, leases));
   await context.print(`revoked ${formatCount(revoked, 'lease')}\n`, { revoked });
   return status.done;

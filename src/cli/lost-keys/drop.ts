@@ -81,7 +81,7 @@ async function restoreFromReplica(
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     const reason = `cannot restore the keys from the replica at ${address}: ${error.message}`;
-    if (!context.isForced)
+    if (!context.lifts('unsearched-copies'))
       throw new CliError(
         `Error: ${reason}; nothing was deleted; retry, or add --force to give them up`,
       );

@@ -3,6 +3,7 @@ import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
 import { isUnresponsive, type Pace } from '../../core/health/index.ts';
 import { durationText } from '../arguments/durations.ts';
+import type { Insistence } from '../doubts/insistence.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { queryConnectedNode, withNodeClient } from './survey.ts';
@@ -137,17 +138,17 @@ export function checkQuorum(
   what: string,
   voters: readonly Member[],
   pace: Pace,
-  isForced: boolean,
+  { lifts, optionFor }: Insistence,
 ): void {
   if (voters.length === 0) throw new CliError(`Error: cannot ${what}: no voters would remain`);
   const responsive = voters.filter((voter) => !isUnresponsive(voter, pace));
   const needed = majority(voters.length);
-  if (isForced || responsive.length >= needed) return;
+  if (lifts('no-majority') || responsive.length >= needed) return;
   const silent = voters
     .filter((voter) => isUnresponsive(voter, pace))
     .map(({ id, address }) => `${id} at ${address}`);
   throw new CliError(
-    `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use --force to try anyway`,
+    `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use ${optionFor('no-majority')} to try anyway`,
   );
 }
 

@@ -76,7 +76,6 @@ With --json: {"name", "secret"}, and "uri" with --uri.`)
     .summary('revoke the old secret')
     .description(`Revokes the old secret. Without --force, this is rejected while a client still uses the old secret or if none has used the
 new one since. With --json: {"name", "dropped"}.`)
-    .option('--force', 'revoke the old secret even if it was used recently')
     .action(act(async () => (await import('../access/renew.ts')).dropOldSecrets, traits));
 
   access

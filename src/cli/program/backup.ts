@@ -83,7 +83,6 @@ With --json, each file is {"path", "outcome", "revision"}.`)
     .description(`Lists the unencrypted objects in an encrypted store, also one of "doozer run --keep". They are rejected when a key is
 given. Exit status 1 if some remain. With --json, each object is {"name", "outcome"}.`)
     .addOption(backupKeyOption)
-    .option('-y, --yes', 'encrypt the objects in place instead of listing them')
     .action(act(async () => (await import('../backup/encrypt.ts')).encrypt, traits));
 
   backup

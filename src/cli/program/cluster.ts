@@ -3,7 +3,7 @@ import { limits } from '../../base/index.ts';
 import type { Act } from '../subcommand.ts';
 import { addAccessCommand } from './access.ts';
 import { formatExamples, nodeHelp } from './help-texts.ts';
-import { forceOption, memberTimeoutOption, yesOption } from './shared-options.ts';
+import { memberTimeoutOption } from './shared-options.ts';
 import { collect, parseWholeOption } from './value-parsers.ts';
 
 export function addClusterCommands(program: Command, act: Act): void {
@@ -133,10 +133,6 @@ With --json, prints {"cluster", "serverFile", "operatorFile", "backup", "backupR
       '--backup <store>',
       'an unused s3://BUCKET/PREFIX, a directory that all servers mount, or "none"',
     )
-    .option(
-      '--defer-backup',
-      'do not access the store; the servers wait until you run "doozer backup init"',
-    )
     .addHelpText(
       'after',
       formatExamples([
@@ -185,7 +181,6 @@ checks.
 ${nodeHelp}
 With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or null, "voters": COUNT}.`)
     .addOption(memberTimeoutOption)
-    .addOption(forceOption)
     .addHelpText(
       'after',
       formatExamples([
@@ -212,7 +207,6 @@ reject the change.
 ${nodeHelp}
 With --json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`)
     .addOption(memberTimeoutOption)
-    .addOption(forceOption)
     .addHelpText('after', formatExamples(['doozer demote 10.0.0.3:8046']))
     .action(
       act(async () => (await import('../commands/cluster/demote.ts')).demote, {
@@ -233,7 +227,6 @@ reject the change.
 ${nodeHelp}
 With --json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "voters": COUNT}.`)
     .addOption(memberTimeoutOption)
-    .addOption(forceOption)
     .addHelpText('after', formatExamples(['doozer kick 10.0.0.3:8046']))
     .action(
       act(async () => (await import('../commands/cluster/kick.ts')).kick, { isForOperators: true }),
@@ -248,7 +241,6 @@ delayed briefly, but none are lost.
 ${nodeHelp}
 With --json: {"leader": ID, "before": ID, "term": TERM}.`)
     .addOption(memberTimeoutOption)
-    .addOption(forceOption)
     .addHelpText('after', formatExamples(['doozer transfer 10.0.0.2:8046']))
     .action(
       act(async () => (await import('../commands/cluster/transfer.ts')).transfer, {
@@ -266,7 +258,6 @@ command. "doozer status" shows when to run it, and it is safe to repeat.
 If members or connected replicas run an older release or are unreachable, the command names them and exits with status 2.
 --force skips the check of the replicas; an older one then stops serving until it is upgraded.
 With --json: {"finished": true}.`)
-    .option('--force', 'proceed even if replicas may stop serving')
     .action(act(async () => (await import('../commands/cluster/finish-upgrade.ts')).finishUpgrade));
 
   program
@@ -286,8 +277,6 @@ Without --drop, the exit status is 1 if values are lost, and otherwise 2 if a me
 With --json, each line is {"path", "etcdKey", "replacedAt"}, where "replacedAt" is the etcd revision that replaced an old
 version. --drop ends with {"deleted", "restored", "compactedAt"}.`)
     .option('--drop', 'delete the keys after listing them')
-    .addOption(yesOption)
-    .option('--force', 'drop the keys even if an unreachable node or backup may have them')
     .action(
       act(async () => (await import('../commands/cluster/lost-keys.ts')).lostKeys, {
         outlivesReader: true,

@@ -2,8 +2,10 @@
 // help, or the actions of one command. Every start evaluates them all, so they import a command's
 // body only through `act`.
 import { Command, Help, Option } from 'commander';
-import { findSubcommand, helpOption, listCommandPath } from '../arguments/command-line.ts';
+import { findSubcommand, helpOption } from '../arguments/command-line.ts';
 import { formatHelp, helpLayout } from '../arguments/help.ts';
+import { unknownCommandError } from '../arguments/unknown-command.ts';
+import { addInsistingOptions } from '../doubts/insistence.ts';
 import type { Act } from '../subcommand.ts';
 import { addClusterCommands } from './cluster.ts';
 import { addCoordinationCommands } from './coordination.ts';
@@ -88,6 +90,7 @@ function assemble(act: Act, groups: readonly ((program: Command, act: Act) => vo
     .configureOutput({ writeErr: () => {} })
     .exitOverride();
   for (const addCommands of groups) addCommands(program, act);
+  addInsistingOptions(program);
   for (const command of program.commands.filter(isOriginalCommand)) {
     for (const option of originalOptions)
       if (!command.options.some(({ short }) => short === option.short)) command.addOption(option);
@@ -131,12 +134,11 @@ cluster given by --address on the command line or by DOOZER_URI, provided that i
     );
 }
 
-/** As in the original doozer, the help of an unknown command is only a usage line. */
 function describe(command: Command, [name, ...rest]: readonly string[]): string {
   if (name === undefined) return formatHelp(command);
   const subcommand = findSubcommand(command, name);
   if (subcommand !== undefined) return describe(subcommand, rest);
-  return `Usage: ${listCommandPath(command).join(' ')} ${name} [options]\n\n`;
+  throw unknownCommandError({ args: [name, ...rest], command });
 }
 
 /** Omits "[options]" and the aliases, which would widen the list of commands. */

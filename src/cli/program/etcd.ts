@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
 import type { Act } from '../subcommand.ts';
-import { yesOption } from './shared-options.ts';
 
 export function addEtcdCommand(program: Command, act: Act): void {
   const etcd = program
@@ -47,7 +46,6 @@ With --json: {"revision", "etcdRevision", "keys", "leases", "users", "roles", "d
 --cut-over shows its plan and asks. It stops etcd's writes with alarms, copies the rest, verifies it, and opens
 this cluster. If it is interrupted, repeat it or use --abort; the two sides never both accept writes. With --json:
 {"revision", "pauseMs"}. If etcd is lost, --take-over opens the mirror as it is, and raises the revision by 1,000,000,000.`)
-    .option('--skip-hash-check', 'accept a database without a checksum')
     .option('--skip-users', 'import no users or roles, and do not enable authentication')
     .option('--follow', 'mirror the etcd at ENDPOINTS until stopped')
     .option('--compare', 'compare the mirror with the etcd at ENDPOINTS')
@@ -72,11 +70,6 @@ this cluster. If it is interrupted, repeat it or use --abort; the two sides neve
     .option(
       '--mirror-endpoints <urls>',
       "this cluster's etcd URLs, if the advertised ones are not reachable from here",
-    )
-    .addOption(yesOption)
-    .option(
-      '--force',
-      'proceed even if doozer admits clients that etcd refuses, or with --take-over, if etcd still accepts connections',
     )
     .action(act(async () => (await import('../etcd/choose-import.ts')).importEtcd, traits));
 

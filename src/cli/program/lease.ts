@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import type { Act } from '../subcommand.ts';
 import { formatExamples } from './help-texts.ts';
-import { yesOption } from './shared-options.ts';
 import { parseDurationValue } from './value-parsers.ts';
 
 export function addLeaseCommand(program: Command, act: Act): void {
@@ -61,7 +60,6 @@ With --json, each line is {"id", "kind", "owner", "address", "lengthMs", "leftMs
 
 Without an id, ends all leases that match every given option, after asking for confirmation. With --json, it then prints
 {"revoked": COUNT}.`)
-    .addOption(yesOption)
     .action(act(async () => (await load()).revoke));
 
   lease

@@ -133,10 +133,6 @@ prints {"name", "record", "program", "keepers", "stopped", "isDiskFull", "kept",
     )
     .option('--forget', 'delete the state and the output of a stopped run')
     .option(
-      '--force',
-      'with --forget, proceed even if data may be unsaved; with --stop, exit with 0 and let a standby start even if the final save fails',
-    )
-    .option(
       '--env <name=value>',
       'set an environment variable for the program, but not for the supervisor; overrides --env-from, and may be repeated',
       collect,

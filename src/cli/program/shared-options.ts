@@ -28,11 +28,6 @@ export const backupKeyOption = new Option(
   'the key that encrypts the backup',
 );
 
-export const forceOption = new Option(
-  '--force',
-  'proceed even if the cluster may lose its majority',
-);
-
 export const graceOption = new Option(
   '--grace <duration>',
   'how long the program has to exit before it is killed (default a third of --length)',

@@ -47,7 +47,7 @@ export async function signalProgram(
 }
 
 export async function forgetRun(
-  { isForced, printNotice, print }: CommandContext,
+  { lifts, printNotice, print }: CommandContext,
   folder: RunDirectory,
   { keepers, kept, name, program, record }: RunView,
 ): Promise<number> {
@@ -58,7 +58,7 @@ export async function forgetRun(
   const unsaved = record?.phase
     ? findUnsaved(record.phase, kept)[0]
     : kept.find(({ isCopy, problem }) => !isCopy && (problem !== null || !hasEnded));
-  if (!isActive && unsaved !== undefined && !isForced) {
+  if (!isActive && unsaved !== undefined && !lifts('forget-unsaved')) {
     throw new CliError(
       `Error: ${name} may have unsaved data in ${unsaved.folder}; start and stop the run to save it, or add --force`,
       status.not,

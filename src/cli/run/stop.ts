@@ -54,7 +54,7 @@ export async function sendRunRequest(
   const isActive = before?.program !== null || isSupervised(folder);
   const options = {
     stopMs: parseOptionalDuration(context.options.stopTime, '--stop-time', runDurationRule),
-    isForced: context.isForced,
+    isForced: context.lifts('stop-unsaved'),
   };
   const reason = isActive ? await sendOrder(folder, order, times, options) : null;
   if (reason !== null) {
@@ -79,8 +79,8 @@ export async function sendRunRequest(
   });
   if (unsaved.length === 0) return status.done;
   // Only a running supervisor can tell the standbys to start without the changes.
-  const isAwaited = before?.record?.among === 'one' && !(isActive && context.isForced);
-  if (context.isForced && !isAwaited) return status.done;
+  const isAwaited = before?.record?.among === 'one' && !(isActive && options.isForced);
+  if (options.isForced && !isAwaited) return status.done;
   const remedy = isAwaited
     ? `run this on a standby: doozer run --choose newest ${name}`
     : 'add --force';

@@ -20,7 +20,7 @@ export const demote: Action = async (context, [text = '']) => {
     throw new CliError(`Error: ${id} has no slot, so it is already being demoted`);
   }
   const remaining = getVoters(before).filter((voter) => voter.id !== id);
-  checkQuorum(`demote ${id}`, remaining, before, context.isForced);
+  checkQuorum(`demote ${id}`, remaining, before, context);
   const client = await context.connect();
   const path = `${slotsDirectory}/${slot}`;
   const held = await client.get(path);

@@ -63,7 +63,7 @@ const replicaAdvice =
 
 export const finishUpgrade: Action = async (context) => {
   const client = await context.connect();
-  const found = context.isForced ? null : await surveyNodes(context);
+  const found = context.lifts('old-replicas') ? null : await surveyNodes(context);
   const replicas = found === null ? [] : listBlockingReplicas(found);
   if (found !== null && replicas.length > 0 && (await wouldTakeEffect(context, client))) {
     throw refusal([...listOlderMembers(found), ...replicas], replicaAdvice);

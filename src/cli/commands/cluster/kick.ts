@@ -24,8 +24,7 @@ export const kick: Action = async (context, [text = '']) => {
   );
   const target = findMember(text, before);
   const remaining = getVoters(before).filter(({ id }) => id !== target.id);
-  if (target.part === 'voter')
-    checkQuorum(`kick ${target.id}`, remaining, before, context.isForced);
+  if (target.part === 'voter') checkQuorum(`kick ${target.id}`, remaining, before, context);
   if (target.id === before.nodeId) await transferAndWait(context, before.nodeId, null);
   await remove(context, target);
   const after = await waitUntil(

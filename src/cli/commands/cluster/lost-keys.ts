@@ -12,7 +12,7 @@ type Context = CommandContext<LostKeysOptions>;
 type LostKeysOptions = { readonly drop?: boolean; readonly yes?: boolean };
 
 export const lostKeys: Action<LostKeysOptions> = async (context) => {
-  if (!context.options.drop && (context.isForced || context.options.yes))
+  if (!context.options.drop && (context.lifts('unsearched-copies') || context.lifts('drop-keys')))
     throw new CliError('Error: --yes and --force have no effect without --drop');
   const losses = await findLosses(context, 'all');
   const { values, doubts } = losses;
@@ -53,7 +53,7 @@ async function drop(context: Context, losses: Losses): Promise<number> {
     throw new CliError(
       'Error: the leader cannot apply its log without a lost value; nothing was deleted; follow the advice of "doozer status"',
     );
-  if (losses.doubts.length > 0 && !context.isForced)
+  if (losses.doubts.length > 0 && !context.lifts('unsearched-copies'))
     throw new CliError(
       'Error: copies may still exist; nothing was deleted; resolve the causes above, or add --force',
     );

@@ -32,7 +32,7 @@ export const promote: Action = async (context, [text = '', place = null]) => {
   const slot = requestedSlot ?? target.slot ?? (await findFreeSlot(client));
   const former = before.members.find((member) => member.slot === slot && member.id !== target.id);
   const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
-  checkQuorum(`promote ${target.id}`, [...others, target], before, context.isForced);
+  checkQuorum(`promote ${target.id}`, [...others, target], before, context);
   if (target.slot !== slot) {
     const path = `${slotsDirectory}/${slot}`;
     const held = await client.stat(path);
@@ -108,9 +108,9 @@ function checkMayVote(
       `Error: ${target.id} is a voter in slot ${target.slot ?? 'none'}; demote it first`,
     );
   }
-  if (!context.isForced && !isResponsive(target, before)) {
+  if (!context.lifts('unresponsive') && !isResponsive(target, before)) {
     throw new RetryableCliError(
-      `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use --force to assign the slot anyway`,
+      `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use ${context.optionFor('unresponsive')} to assign the slot anyway`,
     );
   }
 }

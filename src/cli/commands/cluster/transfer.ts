@@ -20,7 +20,7 @@ export const transfer: Action = async (context, [text = null]) => {
     target !== null &&
     target.id !== before.nodeId &&
     isUnresponsive(target, before) &&
-    !context.isForced
+    !context.lifts('unresponsive')
   ) {
     throw new CliError(
       `Error: ${target.id} at ${target.address} is unresponsive; use --force to try anyway`,

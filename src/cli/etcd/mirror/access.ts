@@ -54,7 +54,7 @@ export async function checkNotExposed(sides: Sides): Promise<void> {
   const isEtcdPortOpen = (await probe(withoutCredentials(access), 'range')) === null;
   if (!isEtcdPortOpen && !(await readsAnonymously(sides))) return;
   const problem = `etcd refuses clients without credentials, but doozer lets them read on its ${isEtcdPortOpen ? 'etcd' : 'own'} port`;
-  if (context.isForced) return sides.notify(`warning: ${problem}`);
+  if (context.lifts('open-mirror')) return sides.notify(`warning: ${problem}`);
   throw new MirrorError(
     `${problem}; require client certificates or secrets there (docs/operations/tls-and-secrets.md), or add --force`,
   );

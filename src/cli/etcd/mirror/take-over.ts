@@ -19,7 +19,7 @@ export async function takeOver(context: EtcdContext, endpoints: string | null): 
     ...(endpoints === null ? [] : parseEndpoints(endpoints, false)),
   ];
   const [listening] = (await Promise.all(urls.map(probe))).flat();
-  if (listening !== undefined && !context.isForced)
+  if (listening !== undefined && !context.lifts('etcd-running'))
     throw new MirrorError(
       `${listening} still accepts connections; use --cut-over if etcd works, or stop it; --force lets both clusters accept writes`,
     );

@@ -1,0 +1,52 @@
+// Every doubt for which a command refuses, and the option that lifts it. The options, their help and the
+// table in the manual come from here. An option lifts one doubt, except that `--force` lifts all that are
+// marked for it. `--yes` only answers a question that a terminal would ask.
+
+export type Doubt = {
+  /** Completes "proceed even if". */
+  readonly when: string;
+  /** The flags of its own option. The default is `--allow NAME`, or `--force` if that lifts no other. */
+  readonly option?: string;
+  /** Replaces the option's help, if the option does more than proceed. */
+  readonly help?: string;
+  /** The commands that have the doubt, and in which `--force` lifts it. */
+  readonly forced?: readonly string[];
+  /** The other commands that have it. */
+  readonly commands?: readonly string[];
+};
+
+const yes = { option: '-y, --yes', help: 'do not ask for confirmation' };
+
+// biome-ignore format: one doubt per line.
+const ofFiles = {
+} as const satisfies Record<string, Doubt>;
+
+// biome-ignore format: one doubt per line.
+const ofConfiguration = {
+} as const satisfies Record<string, Doubt>;
+
+// biome-ignore format: one doubt per line.
+const ofOperators = {
+  'no-majority': { when: 'the remaining voters may lack a majority', forced: ['promote', 'demote', 'kick'] },
+  unresponsive: { when: 'the node is unresponsive', forced: ['promote', 'transfer'] },
+  'old-replicas': { when: 'replicas may stop serving', forced: ['finish-upgrade'] },
+  'drop-keys': { when: 'you have not confirmed the deletion', ...yes, commands: ['lost-keys'] },
+  'unsearched-copies': { when: 'an unreachable node or backup may have the keys', forced: ['lost-keys'] },
+  'secret-in-use': { when: 'the old secret was used recently, or the new one not yet', forced: ['access drop-old'] },
+  'revoke-leases': { when: 'you have not confirmed the list of leases', ...yes, commands: ['lease revoke'] },
+  'trust-objects': { when: 'anyone who can write to the store could have created the unencrypted objects', ...yes, help: 'encrypt the objects in place instead of listing them', commands: ['backup encrypt'] },
+  'unreachable-store': { when: 'only the servers can reach the backup store', option: '--defer-backup', help: 'do not access the store; the servers wait until you run "doozer backup init"', commands: ['init'] },
+  'forget-unsaved': { when: 'the run to --forget may have unsaved data', option: '--force', commands: ['run'] },
+  'stop-unsaved': { when: 'the final save of --stop fails, so that a standby starts without the changes', option: '--force', commands: ['run'] },
+  'no-checksum': { when: 'the database has no checksum', option: '--skip-hash-check', commands: ['etcd import'] },
+  'switch-over': { when: 'you have not confirmed the plan', ...yes, commands: ['etcd import'] },
+  'open-mirror': { when: 'the mirror admits clients that etcd refuses', option: '--force', commands: ['etcd import'] },
+  'etcd-running': { when: 'the etcd to --take-over still accepts connections', option: '--force', commands: ['etcd import'] },
+  'new-epoch': { when: 'you have not confirmed the plan, which cannot be undone', ...yes, help: 'start the new epoch instead of only showing the plan', commands: ['doozerd new-epoch'] },
+  'other-writes': { when: 'the backup has other writes, and a running cluster is superseded', forced: ['doozerd new-epoch'] },
+  'original-running': { when: 'the cluster to --replace appears to be running', forced: ['doozerd restore'] },
+} as const satisfies Record<string, Doubt>;
+
+export const doubts = { ...ofFiles, ...ofConfiguration, ...ofOperators };
+
+export type DoubtName = keyof typeof doubts;

@@ -1,0 +1,3 @@
+import type { DoubtCase } from './harness.ts';
+
+export const fileCases: DoubtCase[] = [];
