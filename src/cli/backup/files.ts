@@ -16,7 +16,7 @@ import { withErrorPath } from '../output/errors.ts';
 import { bytesField, type Json, jsonLine } from '../output/output.ts';
 import { type BackupAction, readBackup } from './action.ts';
 import type { ExportedFile } from './exported-files.ts';
-import { parseRestorePoint, rejectAmbiguousRevision } from './restore-point.ts';
+import { parseRestorePoint, rejectAmbiguousRevision, withUnixTimeHint } from './restore-point.ts';
 
 export const get: BackupAction = async (context, [url = '', text = '']) => {
   const glob = compileGlob(text);
@@ -26,7 +26,7 @@ export const get: BackupAction = async (context, [url = '', text = '']) => {
   const { at = null, cluster = null } = options;
   const target = parseRestorePoint(at, printNotice, invalidInput);
   rejectAmbiguousRevision(text, at);
-  const restored = await readBackup(context, url, cluster, target);
+  const restored = await withUnixTimeHint(target, readBackup(context, url, cluster, target));
   const { state, values, wallMs } = restored;
   const { walkRestoredFiles } = await import('../../server/backup/index.ts');
   const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;

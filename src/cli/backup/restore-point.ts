@@ -4,7 +4,10 @@ import type { RestoreTarget } from '../../server/backup/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { parseTimeOption } from '../times/time-option.ts';
 
-export type PastPoint = Exclude<RestoreTarget, { readonly kind: 'newest' }>;
+/** `resemblesTime` marks a bare number that may have been meant as a Unix time. */
+type ParsedPoint = RestoreTarget & { readonly resemblesTime?: true };
+
+export type PastPoint = Exclude<ParsedPoint, { readonly kind: 'newest' }>;
 
 type Reporter = (line: string) => void;
 type ErrorFactory = (reason: string) => CliError;
@@ -40,12 +43,23 @@ export function parsePoint(
     const expected = 'a revision or a valid time';
     return { kind: 'time', wallMs: parseTimeOption(text, { flag, expected, report, createError }) };
   }
-  const number = text.trim();
-  if (/^[12][0-9]{9}(?:[0-9]{3})?$/.test(number))
-    throw createError(
-      `${flag} ${number} is ambiguous; write @${number} for a Unix time, or doozer:${number} for a revision`,
-    );
-  return revision;
+  const resemblesTime = /^[12][0-9]{9}(?:[0-9]{3})?$/.test(text.trim());
+  return resemblesTime ? { ...revision, resemblesTime } : revision;
+}
+
+/**
+ * Adds a hint to an error of `reading` that is about a revision that resembles a Unix time. After a recovery,
+ * real revisions are as large, so only the cluster or the store can tell that the number is not one of its own.
+ */
+export async function withUnixTimeHint<T>(point: ParsedPoint, reading: Promise<T>): Promise<T> {
+  if (point.kind !== 'revision' || !point.resemblesTime) return reading;
+  try {
+    return await reading;
+  } catch (error) {
+    if (error instanceof Error && error.message.includes(`revision ${point.revision}`))
+      error.message += `; if you mean a Unix time, write @${point.revision}`;
+    throw error;
+  }
 }
 
 /** Like `parsePoint`, but rejects a time in the future. */
@@ -65,7 +79,7 @@ export const parseRestorePoint = (
   at: string | null,
   report: Reporter,
   createError: ErrorFactory,
-): RestoreTarget =>
+): ParsedPoint =>
   at === null ? { kind: 'newest' } : parsePastPoint('--at', at, report, createError);
 
 const progressIntervalMs = 2000;

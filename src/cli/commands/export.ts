@@ -1,7 +1,7 @@
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
-import type { PastPoint } from '../backup/restore-point.ts';
+import { type PastPoint, withUnixTimeHint } from '../backup/restore-point.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
@@ -32,7 +32,7 @@ export const exportTree: Action<ExportOptions> = async (context, [given = '']) =
   const client = await connect();
   const files = await (at === null
     ? selectCurrentFiles(client, path, options.prefix === true)
-    : selectPastFiles(client, path, options.prefix === true, at));
+    : withUnixTimeHint(at, selectPastFiles(client, path, options.prefix === true, at)));
   if (files === null) throw new CliError(await describeMissingPath(context, path), status.not);
   const nameStart = name === 'consul' ? 1 : directoryPrefix(path).length;
   let leased = 0;

@@ -2,7 +2,12 @@
 
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
-import { type PastPoint, parsePoint, rejectAmbiguousRevision } from '../backup/restore-point.ts';
+import {
+  type PastPoint,
+  parsePoint,
+  rejectAmbiguousRevision,
+  withUnixTimeHint,
+} from '../backup/restore-point.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import {
   type PastFile,
@@ -30,7 +35,7 @@ export async function printPastFiles(
 ): Promise<number> {
   const { isJson, printNotice, terminal } = context;
   const point = parseHistoryPoint(path, when, printNotice);
-  const { files, revision } = await findPastState(context, path, point);
+  const { files, revision } = await withUnixTimeHint(point, findPastState(context, path, point));
   const isGlob = /[*?]/.test(path);
   for (const [at, { body, lease }] of files) {
     if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
@@ -103,6 +108,9 @@ async function resolveRevision(
   known: RevisionRange,
 ): Promise<number> {
   if (point.kind === 'time') return findRevisionAtTime(client, point.wallMs, known);
+  // Any other revision in the future selects the current state.
+  if (point.resemblesTime && point.revision > known.to)
+    throw new CliError(`Error: the cluster has not reached revision ${point.revision}`);
   if (point.kind === 'revision') return point.revision;
   // The files stay the same until their next change, whose revision is more likely to be retained.
   for await (const { revision } of (await readHistory(client, glob, point, false)).changes)

@@ -4,7 +4,7 @@ import { parseAddress, parseListenAddress } from '../../client/discovery/index.t
 import { listReachableAddresses } from '../../io/system/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
-import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
+import { parseRestorePoint, throttleProgress, withUnixTimeHint } from '../backup/restore-point.ts';
 import { describeSpacesOnHold } from '../keys-on-hold.ts';
 import type { CliError } from '../output/cli-error.ts';
 import {
@@ -44,7 +44,7 @@ export async function runRestore(context: DoozerdContext<RestoreOptions>): Promi
     restoreTarget.kind === 'time' ? { at: new Date(restoreTarget.wallMs).toISOString() } : {};
   const { restoreInto } = await import('../../server/daemon/index.ts');
   try {
-    const done = await restoreInto(dataDirectory, {
+    const restoring = restoreInto(dataDirectory, {
       command: formatRepetition(context, exact),
       url,
       keyFile: settingValue(settings, 'backup-key'),
@@ -58,6 +58,7 @@ export async function runRestore(context: DoozerdContext<RestoreOptions>): Promi
       ...(await probeCredentials(settings, terminal)),
       onProgress: throttleProgress(report),
     });
+    const done = await withUnixTimeHint(restoreTarget, restoring);
     for (const warning of done.warnings) report(`warning: ${warning}`);
     await terminal.write(formatRestoreReport(dataDirectory, done, replacesCluster));
     return 0;

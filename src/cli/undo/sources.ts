@@ -3,6 +3,7 @@ import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { getRevisionBefore, isUndoable } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
+import { withUnixTimeHint } from '../backup/restore-point.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -18,7 +19,14 @@ import type { UndoRequest } from './request.ts';
 export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revision: number };
 
 /** Fills `plan`. @throws CliError with the reasons, if no source has the target. */
-export async function fillPlan(
+export const fillPlan = (
+  context: UndoContext,
+  request: UndoRequest,
+  plan: CommandPlan,
+): Promise<PlanOrigin> =>
+  withUnixTimeHint(request.target, fillFromAnySource(context, request, plan));
+
+async function fillFromAnySource(
   context: UndoContext,
   request: UndoRequest,
   plan: CommandPlan,

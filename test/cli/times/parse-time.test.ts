@@ -244,8 +244,8 @@ it('reports the moment in a form that it accepts', () => {
   expect(parse(moment, newYork).utc).toBe(utc);
 });
 
-it('reads a bare number as a revision, unless it looks like a Unix time', () => {
+it('reads a bare number as a revision, and marks one that looks like a Unix time', () => {
   expect(parse('2026')).toMatchObject({ point: { kind: 'revision', revision: 2026 }, lines: [] });
-  expect(() => parse('1798129752')).toThrow('write @1798129752');
-  expect(parse('doozer:1798129752').point.kind).toBe('revision');
+  expect(parse('1798129752').point).toMatchObject({ revision: 1798129752, resemblesTime: true });
+  expect(parse('doozer:1798129752').point).toEqual({ kind: 'revision', revision: 1798129752 });
 });
