@@ -13,9 +13,11 @@
 // - Two faults in one data directory between recoveries may mask each other: a misdirected write
 //   leaves one vote slot stale, and a flipped bit in the other slot makes the stale one count. A
 //   machine is therefore not damaged again until its node has recovered, which rewrites both slots.
-import type { NodeId } from '../../base/index.ts';
+import { type NodeId, sameBytes } from '../../base/index.ts';
+import { dataDirNames } from '../../server/wal/index.ts';
 import type { SimCluster } from '../cluster.ts';
 import { type Damage, flipTailBit } from '../disk/damage.ts';
+import { FileImage } from '../disk/image.ts';
 import type { Machine } from '../machine.ts';
 
 /**
@@ -45,6 +47,14 @@ export const corruptDisk = (cluster: SimCluster, damage: Damage): boolean =>
 /** Corrupts the tail of the log on the disk chosen for corruption in this run. */
 export const corruptTail = (cluster: SimCluster): boolean => corruptDisk(cluster, flipTailBit);
 
+/** A write can be misdirected in a later start than that of the step, so the starts alone do not show this. */
+function hasStaleVoteSlot({ disk }: Machine): boolean {
+  const file = disk.directoryTree.find(dataDirNames.hardState);
+  if (!(file instanceof FileImage)) return false;
+  const slotBytes = file.size >> 1;
+  return !sameBytes(file.read(0, slotBytes), file.read(slotBytes, slotBytes));
+}
+
 function mayLose(
   { checkers, unrecoveredLossByMachine, machines }: SimCluster,
   victim: Machine,
@@ -55,6 +65,7 @@ function mayLose(
       unrecoveredLossByMachine.delete(machine);
   }
   if (unrecoveredLossByMachine.get(victim)?.startCountAtLoss === victim.startCount) return false;
+  if (hasStaleVoteSlot(victim)) return false;
   // A node never returns once its machine has switched to a new node id.
   const isIntact = (id: NodeId): boolean =>
     machines.some(
