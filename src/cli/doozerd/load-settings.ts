@@ -80,10 +80,13 @@ function rejectRemovedVariables(env: Environment): void {
   }
 }
 
-/** Such a variable usually comes from another one that is not set. */
+/**
+ * Such a variable usually comes from another one that is not set. An old secret is exempt, because it is
+ * absent except during a rotation, and its absence opens nothing.
+ */
 function rejectEmptySecrets(env: Environment, only: readonly string[] | undefined): void {
   for (const { name, secret, variable } of settingSpecs) {
-    if (secret !== 'whole' || only?.includes(name) === false) continue;
+    if (secret !== 'whole' || name.startsWith('old-') || only?.includes(name) === false) continue;
     for (const each of [variableName(name), variableName(`${name}-file`), variable ?? []].flat()) {
       if (env[each] !== undefined && !readEnvVariable(env, each)?.trim())
         throw badUsageError(`${each} is set but empty; give it a value, or unset it`);
@@ -124,7 +127,7 @@ function fromVariables(env: Environment, source: 'variable' | 'original-variable
     if (name === undefined) continue;
     const text = readEnvVariable(env, name);
     const value = spec.secret === undefined ? text?.trim() : text;
-    if (value) settings.set(spec.name, { source, name, values: [value] });
+    if (value?.trim()) settings.set(spec.name, { source, name, values: [value] });
   }
   return settings;
 }

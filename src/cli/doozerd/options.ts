@@ -77,6 +77,20 @@ function findProductionSign(
   return sign === undefined || isReplica ? {} : { dataDirectoryRequiredBy: sign };
 }
 
+/** Returns false if the option with this flag never accepts `text`, whatever the other options are. */
+export function isValidValue(flag: string, text: string): boolean {
+  const settings: Settings = new Map([[flag, { source: 'variable', name: flag, values: [text] }]]);
+  const otherError = new Error('the other options are missing');
+  const frontEnd = { ...createFrontEnd(settings, (name) => name), createError: () => otherError };
+  try {
+    const values = optionEntries.map(([name, spec]) => [name, readOption(name, spec, settings)]);
+    resolveConfig(Object.fromEntries(values), frontEnd, '');
+    return true;
+  } catch (error) {
+    return error === otherError;
+  }
+}
+
 export function defaultDataDirectory(clusterName: string, listen: string): string {
   const addressName = listen.replace(/^\[(.*)\]/, '$1').replace(/:([0-9]+)$/, '-$1');
   const path = `./${clusterName}.doozer/${addressName}`;

@@ -1,6 +1,7 @@
 // Finds the variables that look like settings of `doozerd`, but that it does not read.
 import type { Terminal } from '../terminal.ts';
 import { nearestSetting, normaliseName, settingSpecs, variableName } from './names.ts';
+import { isValidValue, parseSwitch } from './options.ts';
 import { badUsageError, type Setting, type Settings } from './setting.ts';
 
 /** The variables that Kubernetes sets for a Service, and Docker for a link. */
@@ -37,15 +38,30 @@ export function checkUnknownVariables(
       continue;
     const near = d ? findIntendedSetting(rest) : findSettingWithClientPrefix(rest, settings);
     const option = near?.replace(/-file$/, '') ?? '';
-    if (near === null || only?.includes(option) === false) {
-      if (d) printError(`doozerd: warning: ignoring the unknown variable ${name}`);
-    } else if (!hasValue(settings.get(option), value)) {
-      throw badUsageError(
-        `unknown variable ${name}; rename it to ${variableName(near)}, or unset it`,
-      );
+    const isOfCommand = near !== null && only?.includes(option) !== false;
+    if (isOfCommand && hasValue(settings.get(option), value)) continue;
+    if (isOfCommand && !unsafeToGuess.test(option)) {
+      // DOOZERD_SECURE=true must not become the secret "true".
+      const isSwitchForSecret = option.includes('secret') && parseSwitch(value.trim()) !== null;
+      if (!isSwitchForSecret && isValidValue(near, value.trim()))
+        throw badUsageError(
+          `unknown variable ${name}; rename it to ${variableName(near)}, or unset it`,
+        );
+      if (unsafeToIgnore.test(option))
+        throw badUsageError(
+          `unknown variable ${name}; it resembles ${variableName(near)}, but its value is not valid there; correct both, or unset it`,
+        );
     }
+    if (d) printError(`doozerd: warning: ignoring the unknown variable ${name}`);
   }
 }
+
+/** These settings widen access or change the node's role. */
+const unsafeToGuess =
+  /^(?:replica|insecure|anonymous-read|web-edit|hand-over-slot)$|(?:^|-)allow-|-optional$/;
+
+/** Without these settings, the node would be less protected than its operator believes. */
+const unsafeToIgnore = /secret|tls-|^backup|^data-dir$/;
 
 const findIntendedSetting = (text: string): string | null =>
   nearestSetting(text.replace(/^rw_?(?=secret_?file)/i, '')) ??

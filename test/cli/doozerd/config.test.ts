@@ -368,19 +368,51 @@ describe('secrets', () => {
   });
 });
 
-it.each([
-  'DOOZERD_SECRET',
-  'DOOZERD_SECRET_FILE',
-  'DOOZER_RWSECRET',
-  'DOOZERD_OLD_SECRET',
-  'DOOZERD_TLS_AUTHORITY',
-])('rejects %s if it is set but empty', async (name) => {
-  const errors = expect.stringContaining(`${name} is set but empty`);
-  for (const value of ['', '\r'])
-    expect(await run([], { [name]: value })).toMatchObject({ status: 2, errors });
-});
+it.each(['DOOZERD_SECRET', 'DOOZERD_SECRET_FILE', 'DOOZER_RWSECRET', 'DOOZERD_TLS_AUTHORITY'])(
+  'rejects %s if it is set but empty',
+  async (name) => {
+    const errors = expect.stringContaining(`${name} is set but empty`);
+    for (const value of ['', '\r'])
+      expect(await run([], { [name]: value })).toMatchObject({ status: 2, errors });
+  },
+);
+
+it.each(['DOOZERD_OLD_SECRET', 'DOOZERD_OLD_SECRET_FILE', 'DOOZERD_OLD_READ_ONLY_SECRET'])(
+  'takes an empty %s for none',
+  async (name) => {
+    for (const value of ['', ' ', '\r'])
+      expect(await run([], { [name]: value })).toEqual(await run([], {}));
+  },
+);
 
 describe('unknown variables', () => {
+  it.each([
+    ['DOOZERD_HOST', 'db1.example'],
+    ['DOOZERD_REPLICAS', '3'],
+    ['DOOZERD_REPLICAS', '1'],
+    ['DOOZERD_UNSECURE', 'true'],
+    ['DOOZERD_ORIGIN', 'https://example.com'],
+    ['DOOZERD_QUOTAS', 'strict'],
+    ['DOOZERD_LOGLEVEL', 'chatty'],
+  ])(
+    'get no advice that is invalid, widens access or changes the role: %s=%s',
+    async (name, value) => {
+      const errors = `doozerd: warning: ignoring the unknown variable ${name}\n`;
+      expect(await run([], { [name]: value })).toMatchObject({ status: 0, errors });
+    },
+  );
+
+  it.each([
+    ['DOOZERD_TLS_CLIENTAUTH', 'require'],
+    ['DOOZERD_SECURE', 'true'],
+  ])(
+    'still stop the node if a protection has a wrong name and value: %s=%s',
+    async (name, value) => {
+      const { status, errors } = await run([], { [name]: value });
+      expect([status, errors]).toEqual([2, expect.stringContaining('is not valid there')]);
+    },
+  );
+
   it.each([
     ['DOOZERD_DATADIR', 'DATA_DIR'],
     ['DOOZERD_TLSCERT', 'TLS_CERT'],
