@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { listCommands } from '../../../src/cli/arguments/command-line.ts';
 import { createDoozerdProgram } from '../../../src/cli/doozerd/program.ts';
@@ -11,7 +11,40 @@ import { fileCases } from './file-cases.ts';
 import { testDoubts } from './harness.ts';
 import { operatorCases } from './operator-cases.ts';
 
-testDoubts([...fileCases, ...configCases, ...operatorCases]);
+const cases = [...fileCases, ...configCases, ...operatorCases];
+testDoubts(cases);
+
+/** These doubts do not depend on the history, and need more than one node. Their tests are elsewhere. */
+const testedElsewhere = {
+  'no-majority': 'test/cli/doubts/members.test.ts',
+  unresponsive: 'test/cli/doubts/members.test.ts',
+  'drop-keys': 'test/server/daemon/lost-values.test.ts',
+  'unsearched-copies': 'test/server/daemon/lost-values.test.ts',
+  'secret-in-use': 'test/cli/access.test.ts',
+  'trust-objects': 'test/released/mixed-store.test.ts',
+  'unreachable-store': 'test/cli/init/init.test.ts',
+  'forget-unsaved': 'test/cli/run/run-manage.test.ts',
+  'stop-unsaved': 'test/agent/supervisor/faults.nightly.test.ts',
+  'no-checksum': 'test/server/api/etcd/migration.test.ts',
+  'switch-over': 'test/cli/etcd-mirror/follow.test.ts',
+  'open-mirror': 'test/cli/etcd-mirror/follow.test.ts',
+  'etcd-running': 'test/cli/etcd-mirror/follow.test.ts',
+  'new-epoch': 'test/server/daemon/new-epoch.test.ts',
+  'other-writes': 'test/server/daemon/backup/images.test.ts',
+  'original-running': 'test/server/daemon/backup/images.test.ts',
+};
+/** It arises only while an upgrade waits, and every supported release has the newest behaviour version. */
+const unreachable = ['old-replicas'];
+
+test('every doubt has a test', () => {
+  const tested = [
+    ...cases.map(({ doubt }) => doubt),
+    ...Object.keys(testedElsewhere),
+    ...unreachable,
+  ];
+  expect(Object.keys(doubts).filter((name) => !tested.includes(name))).toEqual([]);
+  expect(Object.values(testedElsewhere).filter((file) => !existsSync(file))).toEqual([]);
+});
 
 test('the table names only commands that exist', () => {
   const existing = [createProgram(), createDoozerdProgram()].flatMap(listCommands).map(toTableName);

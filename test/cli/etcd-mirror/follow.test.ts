@@ -90,7 +90,9 @@ test('expires no lease until --take-over opens the mirror', async () => {
     await until(async () => (await source.client.call('leaseLeases')).leases.length === 0);
     expect((await client.call('leaseTimeToLive', { id: 8n })).ttl).toBeGreaterThanOrEqual(1);
 
-    expect((await run('--take-over --yes')).errors).toContain('still accepts connections');
+    expect((await run('--take-over --yes')).errors).toMatch(/still accepts connections.*--force/);
+    // It lifts that doubt, and does not also answer the question.
+    expect((await run('--take-over --force')).errors).toContain('add --yes');
     await source.node.stop();
     expect((await run('--take-over')).errors).toContain('add --yes');
     expect(await acceptsWrites(client)).toBe(false);
