@@ -13,7 +13,7 @@ import { toText } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type Change, formatRecord, recordJson } from '../output/records.ts';
 import { type ChildProgram, statusOfSignal } from '../process/child.ts';
-import { checkPassable } from '../process/inherited.ts';
+import { prepareToPass } from '../process/inherited.ts';
 import { type RunLimit, waitForRun } from '../process/run-limit.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
 import { untilAvailable, withReachabilityReports } from '../reachable.ts';
@@ -52,7 +52,7 @@ export const watch: Action<WatchOptions> = async (context, [given = '', separato
   }
   const hasProgram = program.length > 0;
   const { debounceMs, isPerTransaction, limit } = parseProgramOptions(options, hasProgram);
-  if (hasProgram) checkPassable(program);
+  if (hasProgram) prepareToPass(program, printNotice);
   const glob = options.prefix ? `${parsePrefixArgument(given)}**` : given;
   checkGlobArgument(glob);
   const signal = terminal.interrupted;

@@ -9,7 +9,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { type ChildProgram, statusOfSignal } from './child.ts';
 import { type GuardProcess, startGuardProcess } from './guard.ts';
 import { type Hold, waitForProgramEnd } from './hold-end.ts';
-import { checkPassable } from './inherited.ts';
+import { prepareToPass } from './inherited.ts';
 import type { TerminatingSignal } from './signals.ts';
 
 /** Describes how to acquire and release a lock or leadership. */
@@ -43,8 +43,8 @@ const releaseTimeoutMs = 2000;
 export const holdHelp = `If the cluster is unavailable before the program starts, as at boot, doozer says so on standard error and keeps
 trying until --timeout. A wrong secret or certificate is an error at once.
 
-The program inherits doozer's open files, environment and working directory. An argument or variable that is not UTF-8
-cannot be passed on, and is refused with status 126.
+The program inherits doozer's open files, environment and working directory. Text that is not UTF-8 cannot be passed
+on: such an argument is refused with status 126, and such a variable is left out with a warning.
 
 SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to the program and all its descendants. doozer then releases only
 when all of them have exited, and kills them after --grace. After SIGHUP or SIGQUIT that time starts when the program
@@ -107,7 +107,7 @@ export async function runWithHold<H extends Hold>(
   const { bootUri, terminal, uri } = context;
   const times = parseHoldTimes(context);
   const command = parseProgram(plan.subcommand, words);
-  checkPassable(command);
+  prepareToPass(command, context.printNotice);
   const waiting = new AbortController();
   const [any, stop] = [new AbortController(), new AbortController()];
   let signalled: TerminatingSignal | null = null;

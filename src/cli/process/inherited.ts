@@ -27,26 +27,33 @@ export function recordInherited(): void {
 
 export const getInheritedFds = (): readonly number[] => inherited.fds;
 
-/** Node replaces the bytes that are not UTF-8, and cannot pass them to a program. @throws CliError */
-export function checkPassable(words: readonly string[]): void {
+/**
+ * Node replaces the bytes that are not UTF-8, and cannot pass them to a program. This removes such variables
+ * from the environment, because the program may have no use for them.
+ *
+ * @throws CliError for such an argument.
+ */
+export function prepareToPass(words: readonly string[], printNotice: (text: string) => void): void {
   const { invalidArguments, invalidVariables } = inherited;
-  const refuse = (reason: string): CliError =>
-    new CliError(`doozer: cannot start "${words[0]}": ${reason}`, status.cannotRun);
+  const quote = (text: string): string => JSON.stringify(truncateForMessage(text));
   const word = words.find((one) => invalidArguments?.includes(one) ?? isReplaced(one));
   if (word !== undefined)
-    throw refuse(
-      `the argument ${JSON.stringify(truncateForMessage(word))} is not valid UTF-8, and Node would change it; pass it in a file or on standard input`,
+    throw new CliError(
+      `doozer: cannot start "${words[0]}": the argument ${quote(word)} is not valid UTF-8, and Node would change it; pass it in a file or on standard input`,
+      status.cannotRun,
     );
-  const [variable] =
+  const variables =
     invalidVariables ??
     Object.entries(process.env)
       .map((pair) => pair.join('='))
       .filter(isReplaced);
-  if (variable === undefined) return;
-  const name = JSON.stringify(truncateForMessage(variable.replace(/=.*/s, '')));
-  throw refuse(
-    `the environment variable ${name} is not valid UTF-8, and Node would change it; unset it, or set it in the program`,
-  );
+  for (const variable of variables) {
+    const name = variable.replace(/=.*/s, '');
+    delete process.env[name];
+    printNotice(
+      `doozer: warning: the program does not get the variable ${quote(name)}, which is not valid UTF-8; if it needs it, set it in the program`,
+    );
+  }
 }
 
 const isReplaced = (text: string): boolean => text.includes('\ufffd');

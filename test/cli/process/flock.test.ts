@@ -134,9 +134,19 @@ describe.runIf(canCompare).each([
   it.each(['lock', 'elect', 'watch'] as const)(
     'is refused by %s if Node would change it @slow',
     async (wrapper) => {
-      const script = `${wrappers[wrapper]} echo $'caf\\xe9'; echo $?; OLD=$'\\xe9' ${wrappers[wrapper]} echo; echo $?`;
+      const script = `${wrappers[wrapper]} echo $'caf\\xe9'; echo $?`;
       expect(await runScript(script, hasTerminal)).toMatch(
-        /^doozer: .* argument "caf\ufffd" is not valid UTF-8.*\n126\ndoozer: .* variable "OLD" is not valid UTF-8.*\n126\n$/,
+        /^doozer: .* argument "caf\ufffd" is not valid UTF-8.*\n126\n$/,
+      );
+    },
+  );
+
+  it.each(['lock', 'elect'] as const)(
+    'runs under %s without a variable that Node would change @slow',
+    async (wrapper) => {
+      const script = `OLD=$'\\xe9' NEW=é ${wrappers[wrapper]} sh -c 'echo $NEW; printenv OLD'; echo $?`;
+      expect(await runScript(script, hasTerminal)).toMatch(
+        /^doozer: warning: .* does not get the variable "OLD".*\né\n1\n$/,
       );
     },
   );
