@@ -35,7 +35,6 @@ type Caller = {
 type SharedOptions = ClusterOptions & {
   readonly json?: boolean;
   readonly force?: boolean;
-  readonly yes?: boolean;
   readonly revision?: number;
   readonly timeout?: number;
   readonly length?: number;
@@ -63,7 +62,6 @@ export async function runAction<Options>(
     terminal,
     isJson,
     isForced: options.force === true,
-    isConfirmed: options.yes === true,
     print: (plain, value) => terminal.write(isJson ? jsonLine(value) : plain),
     printNotice: (what) => {
       const isLine = typeof what === 'string';

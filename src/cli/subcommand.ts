@@ -45,8 +45,6 @@ export type CommandContext<Options = unknown> = Insistence & {
   readonly graceMs: number | null;
   /** True if `--force` was given. */
   readonly isForced: boolean;
-  /** True if `--yes` was given. */
-  readonly isConfirmed: boolean;
   /** True if `--json` was given. */
   readonly isJson: boolean;
   /** Prints `plain` unchanged or, with --json, `value` on one line. Throws like `Terminal.write`. */

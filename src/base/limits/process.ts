@@ -74,6 +74,8 @@ export const processLimits = {
   importKeysMax: 1_000_000,
   /** The nesting at which `doozer import` stops parsing and rejects its input. No path is that deep. */
   importDepthMax: 4096,
+  /** The levels of a YAML export, which the recursive parser of `doozer import` must read. A deeper one is refused. */
+  exportYamlDepthMax: 256,
   /** The characters of a TOML value, which the parser puts on the stack. A longer one is rejected. */
   importTomlValueLengthMax: 100_000,
   /** The share of the heap that an import may fill before it is rejected. Above it, V8 may abort. */

@@ -21,6 +21,7 @@ import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
+import { formatNames } from '../output/name-list.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 
 type Context = CommandContext<CopyOptions>;
@@ -75,7 +76,7 @@ async function transfer(
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
   const omitsPresenceFiles = isDirectory && !isMove;
-  const { existingRevisionByPath, hasLeases, sourcePaths, targetPaths } = await checkTarget(
+  const { existingRevisionByPath, leasedPaths, sourcePaths, targetPaths } = await checkTarget(
     context,
     source,
     target,
@@ -84,6 +85,10 @@ async function transfer(
       toTargetPath,
     },
   );
+  if (!isMove && leasedPaths.length > 0 && !context.lifts('permanent-copy'))
+    throw new CliError(
+      `Error: a copy has no lease or TTL, so those of ${formatNames(leasedPaths)} would never expire; nothing was changed. To copy anyway, add ${context.optionFor('permanent-copy')}`,
+    );
   await guard?.confirm(
     `Move ${formatFileCount(sourcePaths.length)} from ${source} to ${target}`,
     true,
@@ -99,7 +104,7 @@ async function transfer(
   );
   const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0
-      ? { moved: { source, target, hasLeases } }
+      ? { moved: { source, target, hasLeases: leasedPaths.length > 0 } }
       : {
           ...(isMove &&
             (isDirectory
@@ -133,7 +138,7 @@ async function transfer(
   const { isAtomic, count } = await withUndo(context, isHintNeeded ? change : {}, () =>
     applySteps(context, steps(), {
       name: isMove ? 'the move' : 'the copy',
-      resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
+      resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}${context.lifts('permanent-copy') ? ` ${context.optionFor('permanent-copy')}` : ''}`,
     }),
   );
   if (count + omitted === 0)
@@ -172,8 +177,8 @@ async function checkTarget(
   readonly sourcePaths: readonly string[];
   readonly targetPaths: readonly string[];
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
-  /** True if a file of the source has a lease. */
-  readonly hasLeases: boolean;
+  /** Those of `sourcePaths` that have a lease. */
+  readonly leasedPaths: readonly string[];
 }> {
   if (directoryPrefix(target).startsWith(directoryPrefix(source))) {
     throw new CliError(
@@ -181,10 +186,10 @@ async function checkTarget(
     );
   }
   const client = await connect();
-  const sourceFiles = await listFiles(terminal, client, source);
-  const sourcePaths = sourceFiles
-    .filter((file) => !(omitsPresenceFiles && isPresenceFile(file)))
-    .map(({ path }) => path);
+  const sourceFiles = (await listFiles(terminal, client, source)).filter(
+    (file) => !(omitsPresenceFiles && isPresenceFile(file)),
+  );
+  const sourcePaths = sourceFiles.map(({ path }) => path);
   const wanted = new Set(sourcePaths.map(toTargetPath));
   const existingRevisionByPath = new Map(
     (await listFiles(terminal, client, target)).map(({ path, revision }) => [path, revision]),
@@ -205,8 +210,8 @@ async function checkTarget(
   }
   const [obstacle] = findBlockingFiles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
-  const hasLeases = sourceFiles.some(({ lease }) => Boolean(lease));
-  return { sourcePaths, targetPaths: [...wanted], existingRevisionByPath, hasLeases };
+  const leasedPaths = sourceFiles.filter(({ lease }) => lease).map(({ path }) => path);
+  return { sourcePaths, targetPaths: [...wanted], existingRevisionByPath, leasedPaths };
 }
 
 async function* readSource(

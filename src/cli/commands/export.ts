@@ -1,4 +1,4 @@
-import { limits } from '../../base/index.ts';
+import { limits, truncateForMessage } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
 import { type PastPoint, withUnixTimeHint } from '../backup/restore-point.ts';
@@ -9,7 +9,7 @@ import { parseFormatName, printers } from '../formats/document.ts';
 import type { DocumentEntry } from '../formats/format.ts';
 import { arrangeLists } from '../formats/lists.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { Action } from '../subcommand.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
 import { parseHistoryPoint, readPastFiles } from './history-at.ts';
 
 type ExportOptions = {
@@ -35,12 +35,13 @@ export const exportTree: Action<ExportOptions> = async (context, [given = '']) =
     : withUnixTimeHint(at, selectPastFiles(client, path, options.prefix === true, at)));
   if (files === null) throw new CliError(await describeMissingPath(context, path), status.not);
   const nameStart = name === 'consul' ? 1 : directoryPrefix(path).length;
+  const checkEntry = await createEntryCheck(context, name);
   let leased = 0;
   async function* entries(all: Files): AsyncGenerator<DocumentEntry> {
     for await (const file of all) {
       if (file.path === path && name !== 'consul')
         throw new CliError(`Error: ${path} is a file; export its directory, or use "doozer cat"`);
-      if (file.lease === 0) yield { name: file.path.slice(nameStart), body: file.body };
+      if (file.lease === 0) yield checkEntry({ name: file.path.slice(nameStart), body: file.body });
       else leased++;
     }
   }
@@ -58,6 +59,26 @@ export const exportTree: Action<ExportOptions> = async (context, [given = '']) =
     );
   }
 };
+
+/** Returns a function that passes an entry on, or throws a CliError if the format's readers would not get it back. */
+async function createEntryCheck(
+  { lifts, optionFor }: CommandContext,
+  format: keyof typeof printers,
+): Promise<(entry: DocumentEntry) => DocumentEntry> {
+  const env = format === 'env' && !lifts('base64') ? await import('../formats/env.ts') : null;
+  return (entry) => {
+    const name = truncateForMessage(entry.name);
+    if (env?.needsBase64(entry.body))
+      throw new CliError(
+        `Error: a .env file can hold the value of "${name}" only in base64, which programs would take for the value; use --format json or yaml. If only "doozer import" reads the file, add ${optionFor('base64')}`,
+      );
+    if (format === 'yaml' && entry.name.split('/').length > limits.exportYamlDepthMax)
+      throw new CliError(
+        `Error: "${name}" is nested more than ${limits.exportYamlDepthMax} levels deep, which is the limit for YAML; use --format json`,
+      );
+    return entry;
+  };
+}
 
 type ExportedFile = { readonly path: string; readonly body: Uint8Array; readonly lease: number };
 

@@ -1,6 +1,5 @@
 import { formatOfDocument } from '../../core/documents/index.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { beginChange } from '../begin-change.ts';
 import { checkWithPrograms } from '../config/programs.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
@@ -29,7 +28,7 @@ import type { Action } from '../subcommand.ts';
 const screenLines = 20;
 
 export const importTree: Action<ImportOptions> = async (context, [given = '', file = '-']) => {
-  const { options, isJson, printNotice, terminal } = context;
+  const { options, isJson, lifts, optionFor, printNotice, terminal } = context;
   if (!given.startsWith('/') && formatOfFile(given) !== null) {
     throw new CliError(
       `doozer: the directory in the cluster comes first; use: doozer import PATH ${given}`,
@@ -39,23 +38,31 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
   const path = parsePathArgument(given);
   rejectClusterPath(path);
   const { dryRun: isDryRun = false, prune: prunes } = options;
-  if (prunes && options.merge)
-    throw new CliError('doozer: --prune and --merge cannot be combined', status.usage);
+  const prunesLists = lifts('surplus-files');
+  if (options.merge && (prunes || prunesLists))
+    throw new CliError(
+      `doozer: ${prunes ? '--prune' : optionFor('surplus-files')} and --merge cannot be combined`,
+      status.usage,
+    );
   const prompt = file === '-' ? terminal.findTtyPrompt?.() : undefined;
   const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
   const contents = await readInput(context, file, path);
   const client = await context.connect();
-  if (formatOfDocument(path) !== null && !options.force && (await client.stat(path)) === null)
+  if (
+    formatOfDocument(path) !== null &&
+    !lifts('document-name') &&
+    (await client.stat(path)) === null
+  )
     throw new CliError(
-      `Error: this would make ${path} a directory; nothing was written. To store one document under that name, use "doozer config apply"; for a directory, add --force`,
+      `Error: this would make ${path} a directory; nothing was written. To store one document under that name, use "doozer config apply"; for a directory, add ${optionFor('document-name')}`,
     );
-  const { changes, foreignItems, isListImport } = await planImport(client, path, contents, {
+  const { changes, foreignItems } = await planImport(client, path, contents, {
     isDryRun,
-    deletes: prunes ? 'all' : options.merge ? 'none' : 'imported',
+    deletes: prunes ? 'all' : options.merge ? 'none' : prunesLists ? 'surplus' : 'items',
   });
   if (foreignItems.length > 0)
     throw new CliError(
-      `Error: ${describeForeignItems(foreignItems)}; nothing was written. To keep them, add --merge; to delete them and every other file in ${path} that the input lacks, add --prune`,
+      `Error: ${describeForeignItems(foreignItems)}; nothing was written. To delete them, add ${optionFor('surplus-files')}; to delete nothing, add --merge`,
     );
   const steps = changes.map(toStep);
   const pathsOf = (word: string): string[] =>
@@ -65,15 +72,14 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
     pathsOf('changed'),
     pathsOf('deleted'),
   ];
-  beginChange(client, { ...context.purpose, isListImport });
   const kept = contents.files.size - addedPaths.length;
   const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
   const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);
-  if (suspicion !== null && !options.yes) {
+  if (suspicion !== null && !lifts('failed-input')) {
     const lost = overwrittenPaths.length + deletedPaths.length;
     const goal = lost === 0 ? 'import it' : `delete or overwrite ${formatFileCount(lost)}`;
     throw new CliError(
-      `Error: the input ${suspicion}; nothing was written. To ${goal} anyway, add --yes`,
+      `Error: the input ${suspicion}; nothing was written. To ${goal} anyway, add ${optionFor('failed-input')}`,
     );
   }
   await checkWithPrograms(context, changes, ({ body }) => body);

@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises';
 import { utf8 } from '../../base/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
@@ -35,24 +36,38 @@ export const put: Action<PutOptions> = async (context, [given = '', value]) => {
 const conflict = (one: string, other: string): CliError =>
   new CliError(`doozer: ${one} and ${other} cannot be combined`, status.usage);
 
+function rejectEmptyValue({ lifts, optionFor }: CommandContext, reason: string): void {
+  if (lifts('empty-value')) return;
+  throw new CliError(
+    `Error: ${reason}, so nothing was written; for an empty file, add ${optionFor('empty-value')}`,
+  );
+}
+
 async function readValue(
-  { terminal }: CommandContext,
+  context: CommandContext,
   value: string | undefined,
   bytesMax: number,
 ): Promise<Uint8Array> {
   if (value === undefined || value === '-') {
-    const body = await terminal.readInput(bytesMax);
-    if (body.length > 0) return body;
-    throw new CliError(
-      "Error: there is no value and standard input is empty, so nothing was written; for an empty file, pass ''",
-    );
+    const body = await context.terminal.readInput(bytesMax);
+    if (body.length === 0)
+      rejectEmptyValue(context, 'there is no value and standard input is empty');
+    return body;
   }
   if (/^@(?!@)/.test(value)) {
-    return readLocalFile(
-      value.slice(1),
+    const file = value.slice(1);
+    const body = await readLocalFile(
+      file,
       bytesMax,
       '; for a value that starts with "@", write "@@"',
     );
+    if (
+      body.length === 0 &&
+      file !== '/dev/null' &&
+      !(await stat(file).catch(() => null))?.isFile()
+    )
+      rejectEmptyValue(context, `"${file}" gave no data, as when a command fails`);
+    return body;
   }
   // Node replaces invalid bytes in arguments with this character, so the original value is lost.
   if (!value.includes('\ufffd')) return utf8(value.replace(/^@/, ''));

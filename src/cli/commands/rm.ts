@@ -11,7 +11,7 @@ import { statIfAllowed } from './write.ts';
 
 type RmOptions = {
   readonly recursive?: boolean;
-  readonly yes?: boolean;
+  readonly force?: boolean;
   readonly ifRevision?: number;
 };
 
@@ -22,11 +22,11 @@ export const rm: Action<RmOptions> = async (context, given) => {
     throw new CliError('doozer: --if-revision takes one file, and no --recursive', status.usage);
   }
   if (isRecursive) for (const path of paths) rejectClusterPath(path);
-  const isForced = context.isForced || context.options.yes;
+  const ignoresMissing = context.options.force || context.lifts('many-files');
   // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
-  const options = isForced ? { prompt: null } : {};
+  const options = context.options.force ? { prompt: null } : {};
   const guards = isRecursive ? given.map((text) => new DeletionGuard(context, text, options)) : [];
-  if (!isRecursive && !isForced) {
+  if (!isRecursive) {
     const deletions = paths.map((path) => ({ path }));
     await checkWithPrograms(context, deletions, () => null);
   }
@@ -41,9 +41,10 @@ export const rm: Action<RmOptions> = async (context, given) => {
       ? removal.catch(rethrowWithUnknownEffect)
       : removal);
     hasDeleted ||= result !== null;
-    if (result === null && isForced) await warnIfEtcdKey(context, path);
-    if (result === null && !isForced) context.printNotice(await describeMissingPath(context, path));
-    worst = Math.max(worst, result ?? (isForced ? status.done : status.not));
+    if (result === null && ignoresMissing) await warnIfEtcdKey(context, path);
+    if (result === null && !ignoresMissing)
+      context.printNotice(await describeMissingPath(context, path));
+    worst = Math.max(worst, result ?? (ignoresMissing ? status.done : status.not));
   }
   return worst;
 };

@@ -26,6 +26,7 @@ import {
   routesDirectory,
   wildcardLabel,
 } from '../../core/services/index.ts';
+import { DeletionGuard } from '../files/deletion-guard.ts';
 import { createRouteInspector } from '../operators/route-instances.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -75,7 +76,18 @@ export const route: Action<RouteOptions> = async (context, [hostAndPath, service
     );
   }
   const client = await context.connect();
-  const before = await updateRoute(client, host.replace('*', wildcardLabel), prefix, to);
+  const confirmLoss = (old: Route): Promise<void> =>
+    new DeletionGuard(context, hostAndPath).confirm(
+      `${to === null ? 'Remove' : 'Replace'} the route of ${host}${prefix} to ${old.service}`,
+      false,
+    );
+  const before = await updateRoute(
+    client,
+    host.replace('*', wildcardLabel),
+    prefix,
+    to,
+    confirmLoss,
+  );
   const existed = before !== undefined;
   if (to === null && !existed) {
     throw new CliError(`Error: there is no route ${host}${prefix}`, status.not);
@@ -139,12 +151,14 @@ function parseTarget(service: string | undefined, tag: string | null): Route {
 
 /**
  * Sets or removes one route with a guarded write, retrying on conflict. Returns the previous route.
+ * Calls `confirmLoss` before a service loses its route.
  */
 async function updateRoute(
   client: Client,
   host: string,
   prefix: string,
   to: Route | null,
+  confirmLoss: (old: Route) => Promise<void>,
 ): Promise<Route | undefined> {
   const path = routeFile(host);
   for (let tries = 1; ; tries++) {
@@ -154,6 +168,7 @@ async function updateRoute(
     if (to === null) routes.delete(prefix);
     else routes.set(prefix, to);
     if (to === null && before === undefined) return before;
+    if (before !== undefined && before.service !== to?.service) await confirmLoss(before);
     if (file === null) await checkHostCount(client);
     const body = utf8(formatRoutes(routes));
     if (body.length > limits.routeFileBytesMax) {

@@ -34,7 +34,8 @@ async function write(
   checkPathArgument(path);
   const client = await connect();
   const body = await terminal.readInput(valueBytesMaxAt(path));
-  if (body.length === 0) await checkEmptyBody(client, path, guard);
+  if (body.length === 0 && !context.lifts('empty-value'))
+    await checkEmptyBody(context, path, guard);
   await checkWithPrograms(context, [{ path }], () => body);
   const revision = await client.set(path, body, guard, lease === undefined ? {} : { lease });
   await print(`${revision}\n`, { path, revision });
@@ -46,14 +47,14 @@ async function write(
  *
  * @throws CliError unless `guard` shows that the caller has read the file.
  */
-async function checkEmptyBody(client: Client, path: string, guard: number): Promise<void> {
+async function checkEmptyBody(context: CommandContext, path: string, guard: number): Promise<void> {
   if (guard === 0 || isClusterPath(path)) return;
-  const file = await statIfAllowed(client, path);
+  const file = await statIfAllowed(await context.connect(), path);
   const revision = file?.kind === 'file' ? file.revision : 0;
   if (guard === revision) return;
-  const formatPut = (value: string): string => formatShellCommand(['doozer', 'put', path, value]);
-  const valueAdvice = guard === -1 ? '' : `to store ${guard}, run: ${formatPut(String(guard))}; `;
-  const line = `Error: standard input is empty, so nothing was written; ${valueAdvice}for an empty file, run: ${formatPut('')}`;
+  const put = formatShellCommand(['doozer', 'put', path, String(guard)]);
+  const valueAdvice = guard === -1 ? '' : `to store ${guard}, run: ${put}; `;
+  const line = `Error: standard input is empty, so nothing was written; ${valueAdvice}for an empty file, add ${context.optionFor('empty-value')}`;
   throw guard !== -1 && guard < revision
     ? new CliError(`${line} (REV_MISMATCH)`, status.mismatch)
     : new CliError(line);
@@ -72,7 +73,6 @@ export const statIfAllowed = (client: Client, path: string) =>
 type DelOptions = {
   readonly recursive?: boolean;
   readonly prefix?: boolean;
-  readonly yes?: boolean;
 };
 
 export const del: Action<DelOptions> = async (context, [path = '', rev = null]) => {

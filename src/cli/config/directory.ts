@@ -10,7 +10,6 @@ import {
   type SettingKey,
 } from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import { beginChange } from '../begin-change.ts';
 import {
   describeForeignItems,
   type ImportChange,
@@ -44,6 +43,10 @@ function toSettings(directory: string, files: readonly NamedBody[], findsLists: 
   for (const { body, path } of files) {
     if (body === null) continue;
     const names = path.slice(directoryPrefix(directory).length).split('/');
+    if (names.length > limits.documentDepthMax)
+      throw new CliError(
+        `Error: ${truncateForMessage(path)} is more than ${limits.documentDepthMax} levels below ${directory}, which is the limit for a configuration; use "doozer export" or "doozer import"`,
+      );
     const last = names.pop() ?? '';
     let tree = root;
     for (const name of names) {
@@ -281,13 +284,12 @@ export function applyToDirectory(
     throw new CliError(`Error: the input ${contents.likelyMistake}; nothing was written`);
   return makeChange(context, directory, async () => {
     const client = await context.connect();
-    const deletes = context.isForced ? 'surplus' : 'imported';
+    const deletes = context.isForced ? 'surplus' : 'items';
     const plan = await planImport(client, directory, contents, { isDryRun: true, deletes });
     if (plan.foreignItems.length > 0)
       throw new CliError(
         `Error: ${describeForeignItems(plan.foreignItems)}; nothing was written. To delete them, add --force; to keep them, use "doozer import --merge"`,
       );
-    beginChange(client, { ...context.purpose, isListImport: plan.isListImport });
     return toConfigChange(context, directory, plan.changes);
   });
 }

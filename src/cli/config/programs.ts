@@ -184,9 +184,12 @@ export async function checkWithPrograms<File extends { readonly path: string }>(
   context: CommandContext,
   files: readonly File[],
   readBody: (file: File) => Promise<OfferedFile['body']> | OfferedFile['body'],
-  { remedy = 'add --force', checksOthers = context.terminal.isOutputTty === true } = {},
+  {
+    remedy = `add ${context.optionFor('rejected')}`,
+    checksOthers = context.terminal.isOutputTty === true,
+  } = {},
 ): Promise<void> {
-  if (context.isForced) return;
+  if (context.lifts('rejected')) return;
   const isWhole = checksOthers && files.length <= limits.transactionOperationsMax;
   const offer = async (offered: readonly OfferedFile[]): Promise<void> => {
     if (offered.length === 0) return;

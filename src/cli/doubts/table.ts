@@ -19,10 +19,24 @@ const yes = { option: '-y, --yes', help: 'do not ask for confirmation' };
 
 // biome-ignore format: one doubt per line.
 const ofFiles = {
+  'empty-value': { when: 'the value from standard input or a pipe is empty', option: '--allow-empty', commands: ['put', 'set'] },
+  'many-files': { when: 'you have not confirmed a large deletion, or a path that is "/" or ends in a slash', ...yes, commands: ['rm', 'del', 'mv', 'import', 'quota', 'route'] },
+  'permanent-copy': { when: 'a file has a lease or a TTL, which its copy will lack', commands: ['cp'] },
+  base64: { when: 'a value in a .env file needs base64, which only "doozer import" decodes', commands: ['export'] },
+  'failed-input': { when: 'the input looks like the output of a failed or mistaken command', commands: ['import'] },
+  'ambiguous-input': { when: 'the input may be misread', forced: ['import', 'config apply'] },
+  'document-name': { when: 'the new directory has the name of a document', forced: ['import'] },
+  'surplus-files': { when: 'a list lacks stored files that may not be its items, which are then deleted', option: '--prune-lists', help: 'delete every file inside a list that the input lacks, and no other', commands: ['import'] },
+  'undo-plan': { when: 'you have not confirmed the plan', ...yes, commands: ['undo'] },
+  'later-writes': { when: 'files were changed again later, which is then discarded', forced: ['undo'] },
+  'last-copy': { when: 'the plan may delete the only copy of a moved file', forced: ['undo'] },
+  'most-files': { when: 'the plan deletes most of the selected files', forced: ['undo', 'config rollback'] },
+  'old-controller': { when: 'kube-controller-manager has not restarted since the deletion', option: '--skip-controller-check', commands: ['undo'] },
 } as const satisfies Record<string, Doubt>;
 
 // biome-ignore format: one doubt per line.
 const ofConfiguration = {
+  rejected: { when: 'a running program rejects the change', forced: ['put', 'set', 'add', 'del', 'cp', 'mv', 'import', 'undo'], commands: ['rm'] },
 } as const satisfies Record<string, Doubt>;
 
 // biome-ignore format: one doubt per line.

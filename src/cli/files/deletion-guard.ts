@@ -1,4 +1,4 @@
-// The checks that every command makes before it deletes many files. In a script, a path such as
+// The checks that every command makes before it deletes or restricts many files. In a script, a path such as
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
 
 import { formatShellCommand } from '../../base/index.ts';
@@ -38,7 +38,7 @@ export class DeletionGuard {
       needsConfirmation = false,
     }: DeletionGuardOptions = {},
   ) {
-    this.isConfirmed = context.isConfirmed;
+    this.isConfirmed = context.lifts('many-files');
     this.#prompt = prompt ?? undefined;
     this.#isRisky = given.endsWith('/') || needsConfirmation;
     const isUnconfirmed = given.endsWith('/') && !this.isConfirmed && !prompt;

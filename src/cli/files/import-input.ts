@@ -40,9 +40,9 @@ export async function readInput(
     reading,
   );
   for (const one of contents.files.keys()) rejectClusterPath(one);
-  if (contents.doubts.length > 0 && !context.isForced)
+  if (contents.doubts.length > 0 && !context.lifts('ambiguous-input'))
     throw new CliError(
-      `Error: ${contents.doubts.join('\n  ')}\nNothing was written. To import it anyway, add --force`,
+      `Error: ${contents.doubts.join('\n  ')}\nNothing was written. To import it anyway, add ${context.optionFor('ambiguous-input')}`,
     );
   for (const warning of contents.warnings) printNotice(`doozer: warning: ${warning}`);
   if (contents.losses.size > 0) {

@@ -7,6 +7,4 @@ export type ImportOptions = {
   readonly dryRun?: boolean;
   readonly prune?: boolean;
   readonly merge?: boolean;
-  readonly force?: boolean;
-  readonly yes?: boolean;
 };

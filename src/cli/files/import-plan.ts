@@ -2,7 +2,6 @@ import type { Client } from '../../client/index.ts';
 import { ancestorPaths, findBlockingFiles, type Path } from '../../core/paths/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { formatNames } from '../output/name-list.ts';
-import { readHistory } from '../retained-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
 import { checkMemory, setChecked } from './memory-check.ts';
 import type { FileChangeStep } from './steps.ts';
@@ -31,23 +30,21 @@ export const toStep = ({ body, path, existingRevision }: ImportChange): FileChan
 type ImportPlan = {
   /** In the order in which to apply them. */
   readonly changes: readonly ImportChange[];
-  /** The surplus files of lists that no import is recorded to have written. The plan is incomplete if there are any. */
+  /** The files in lists that the input lacks, and that may not be items. The plan is incomplete if there are any. */
   readonly foreignItems: readonly string[];
-  /** A later import may treat the numbered files that this one writes as list items. */
-  readonly isListImport: boolean;
 };
 
 type ImportOptions = {
   readonly isDryRun: boolean;
   /**
    * Which files that the input lacks are deleted: all, none, the `surplus` ones below the input's lists, or
-   * those of them that were `imported` as a list.
+   * those of them that are clearly `items`.
    */
-  readonly deletes: 'all' | 'none' | 'surplus' | 'imported';
+  readonly deletes: 'all' | 'none' | 'surplus' | 'items';
 };
 
 export const describeForeignItems = (paths: readonly string[]): string =>
-  `a list in the input omits ${formatNames(paths)}, and the history does not show that an import wrote them as its items`;
+  `a list in the input omits ${formatNames(paths)}, which may be other data than its former items`;
 
 /** The heap that applying a planned change takes, as measured on Node 26. */
 const bytesPerChange = 130;
@@ -68,11 +65,14 @@ export async function planImport(
   }
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
-  const isInList = (path: string): boolean =>
-    ancestorPaths(path as Path).some((above) => lengthByListPath.has(above));
+  const storedNamesByList = new Map<string, Set<string>>();
   for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
     checkMemory();
     const { body: stored, lease, path, revision: existingRevision } = file;
+    const places =
+      deletes === 'items' || deletes === 'surplus' ? locateInLists(path, lengthByListPath) : [];
+    for (const { list, name } of places)
+      storedNamesByList.set(list, (storedNamesByList.get(list) ?? new Set<string>()).add(name));
     const body = files.get(path) ?? null;
     const change = {
       path,
@@ -82,8 +82,7 @@ export async function planImport(
     };
     if (body === null) {
       others.add(path);
-      if (lease === 0 && (deletes === 'all' || (deletes !== 'none' && isInList(path))))
-        deletions.set(path, change);
+      if (lease === 0 && (deletes === 'all' || places.length > 0)) deletions.set(path, change);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
     else writes.set(path, change);
   }
@@ -102,32 +101,33 @@ export async function planImport(
   return {
     changes: [...deleted(true), ...writes.values(), ...deleted(false)],
     foreignItems:
-      deletes === 'imported' ? await listForeignItems(client, directory, deletions) : [],
-    isListImport:
-      lengthByListPath.size > 0 &&
-      [...writes.keys()].every((path) => hasOnlyItemNumbers(path, lengthByListPath)),
+      deletes === 'items'
+        ? listForeignItems(deletions.keys(), lengthByListPath, storedNamesByList)
+        : [],
   };
 }
 
-/** Returns false if a numeric name in `path` is an id, as in /customers/1001, rather than an item of a list. */
-const hasOnlyItemNumbers = (path: string, lengthByListPath: ReadonlyMap<string, number>): boolean =>
-  [...path.matchAll(/\/(\d+)(?=\/|$)/g)].every(
-    ({ 1: name, index }) => Number(name) < (lengthByListPath.get(path.slice(0, index)) ?? 0),
-  );
+/** Returns the list and the name in it, for each of the input's lists that contains `path`. */
+const locateInLists = (path: string, lengthByListPath: ReadonlyMap<string, number>) =>
+  ancestorPaths(path as Path)
+    .filter((list) => lengthByListPath.has(list))
+    .map((list) => ({ list, name: path.slice(list.length + 1).split('/', 1)[0] ?? '' }));
 
-/** Returns the paths of `deletions` whose last write the history does not show as an import of lists. */
-async function listForeignItems(
-  client: Client,
-  directory: string,
-  deletions: ReadonlyMap<string, ImportChange>,
-): Promise<string[]> {
-  if (deletions.size === 0) return [];
-  const foreign = new Set(deletions.keys());
-  const glob = `${directoryPrefix(directory)}**`;
-  const { changes } = await readHistory(client, glob, null, false, { allowsGaps: true });
-  for await (const { path, revision, source } of changes) {
-    if (source?.purpose?.isListImport && deletions.get(path)?.existingRevision === revision)
-      foreign.delete(path);
-  }
-  return [...foreign];
+/**
+ * Returns the `paths` that are not in a surplus item of a stored list, whose names are 0 to n. Other numbers
+ * may be ids, and an empty list may be a placeholder for what a program writes.
+ */
+function listForeignItems(
+  paths: Iterable<string>,
+  lengthByListPath: ReadonlyMap<string, number>,
+  storedNamesByList: ReadonlyMap<string, ReadonlySet<string>>,
+): string[] {
+  const storedLists = new Set<string>();
+  for (const [list, names] of storedNamesByList)
+    if (names.values().every((_, index) => names.has(String(index)))) storedLists.add(list);
+  const isSurplus = ({ list, name }: { list: string; name: string }): boolean => {
+    const length = lengthByListPath.get(list) ?? 0;
+    return storedLists.has(list) && length > 0 && Number(name) >= length;
+  };
+  return [...paths].filter((path) => !locateInLists(path, lengthByListPath).some(isSurplus));
 }

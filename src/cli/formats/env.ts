@@ -154,6 +154,8 @@ function formatValue(body: Uint8Array): readonly [text: string, caveat: Caveat |
   return [`${encodeBase64(body)} ${base64Comment}`, 'base64'];
 }
 
+export const needsBase64 = (body: Uint8Array): boolean => formatValue(body)[1] === 'base64';
+
 /**
  * An export up to this size has no markers, so that its readers see no additional variables.
  * It is complete before its first byte is printed, and fits into a pipe in one write.

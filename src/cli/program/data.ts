@@ -18,8 +18,9 @@ A directory whose names are 0 to n is printed as an object, with a warning, or w
 The consul format is that of "consul kv export". It has whole paths, so import it into "/" or <path>. --at reads the files
 from the history, as "doozer history --at" does.
 
-A binary value is written as {"$base64": TEXT} in JSON, with the tag !!binary in YAML, and as base64 followed by
-"# doozer:base64" in a .env file. A warning names the values in a .env file that a shell or dotenv would misread.
+A binary value is written as {"$base64": TEXT} in JSON, and with the tag !!binary in YAML. In a .env file it needs
+--allow base64, and is followed by "# doozer:base64". A warning names the other values that a shell or dotenv would misread.
+YAML can have up to ${limits.exportYamlDepthMax} levels.
 
 Files with a lease, such as locks, are omitted, because importing them would make them permanent. An export of / omits
 /ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.
@@ -43,8 +44,8 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`)
     .command('import <path> [file]')
     .summary('write the keys of a JSON, YAML, TOML, .env or properties file to a directory')
     .description(`Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
-become directories, and so do lists, with the names 0, 1 and so on. A list deletes the surplus items that the history shows
-to be from an earlier import. For any other files in its directory, it needs --prune or --merge.
+become directories, and so do lists, with the names 0, 1 and so on. A shorter list deletes the surplus items of a stored list,
+whose names are 0 to n. If a list is empty or lacks any other file in its directory, it needs --prune-lists or --merge.
 In a .env file, DB__HOST stands for DB/HOST.
 The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
 its own paths.
@@ -56,8 +57,8 @@ The whole input is checked first, and an error names the line. Only files that d
 files prints the command that undoes it.
 
 An incomplete export is rejected. On a terminal, --prune asks before it deletes most of the directory. In a script, it
-needs --yes for "/" and for a path with a trailing slash. So does an input that looks like a failure, such as [], or
-"404: Not Found" in place of all files. To delete everything, import {}.
+needs --yes for "/" and for a path with a trailing slash. An input that looks like a failure, such as [], or
+"404: Not Found" in place of all files, needs --allow failed-input. To delete everything, import {}.
 
 ${checkHelp}
 
@@ -87,11 +88,6 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`)
       'delete the files below <path> that are not in the input, unless they have a lease',
     )
     .option('--merge', 'delete nothing, not even the surplus items of a list')
-    .option(
-      '--force',
-      'write even if a running program rejects the result, or if the input may be misread',
-    )
-    .option('-y, --yes', 'do not ask for confirmation, and accept a suspicious path or input')
     .addOption(messageOption)
     .addHelpText(
       'after',

@@ -9,13 +9,7 @@ import {
   resultHelp,
   targetHelp,
 } from './help-texts.ts';
-import {
-  messageOption,
-  revisionOption,
-  skipCheckOption,
-  timeoutOption,
-  yesOption,
-} from './shared-options.ts';
+import { messageOption, revisionOption, timeoutOption } from './shared-options.ts';
 import { parseWholeOption } from './value-parsers.ts';
 
 export function addFileCommands(program: Command, act: Act): void {
@@ -33,8 +27,8 @@ export function addFileCommands(program: Command, act: Act): void {
   program
     .command('cp <source> <target>')
     .summary('copy a file or directory')
-    .description(`Copies <source>, as of one revision, to <target>. The copies have no lease, so they do not expire. --recursive
-therefore omits locks and service instances.
+    .description(`Copies <source>, as of one revision, to <target>. A copy has no lease and never expires, so a file with a lease or a TTL
+needs --allow permanent-copy. --recursive omits locks and service instances.
 ${targetHelp}
 
 Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.
@@ -46,7 +40,6 @@ ${resultHelp}`)
       '-T, --no-target-directory',
       'use <target> as the new name even if it is a directory, and merge the two',
     )
-    .addOption(skipCheckOption)
     .addOption(messageOption)
     .addHelpText(
       'after',
@@ -73,8 +66,6 @@ ${resultHelp}`)
       '-T, --no-target-directory',
       'use <target> as the new name even if it is a directory, and merge the two',
     )
-    .addOption(yesOption)
-    .addOption(skipCheckOption)
     .addOption(messageOption)
     .addHelpText(
       'after',

@@ -18,7 +18,6 @@ import {
   messageOption,
   prefixOption,
   revisionOption,
-  skipCheckOption,
   timeoutOption,
 } from './shared-options.ts';
 import { parseDurationValue, parseWholeOption } from './value-parsers.ts';
@@ -35,7 +34,8 @@ export function addFrequentCommands(program: Command, act: Act): void {
 file, and "-" or no value reads standard input. Write "@@" for a value that starts with "@", and put "--" before one
 that starts with "-" and is not a number. A value can have up to 1 MiB.
 
-Empty standard input is rejected, because a variable was probably unset, or a command failed. For an empty file, pass ''.
+An empty value from standard input or a pipe is rejected, because a variable was probably unset, or a command failed. For
+an empty file, pass '' or add --allow-empty.
 
 ${checkHelp}
 
@@ -51,7 +51,6 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
       'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
     )
     .addOption(leaseOption)
-    .addOption(skipCheckOption)
     .addOption(messageOption)
     .addHelpText(
       'after',
@@ -95,7 +94,7 @@ ${byHelp}`)
   program
     .command('rm <path...>')
     .summary('delete files or directories')
-    .description(`Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force is given.
+    .description(`Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force or --yes is given.
 
 A directory needs --recursive, which asks for confirmation on a terminal and prints the command that undoes the deletion.
 An empty variable may produce "/" or a trailing slash, so these need that confirmation or --yes, even with --force. Up to
@@ -106,11 +105,7 @@ ${checkHelp} --recursive checks nothing.
 
 With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for each path.`)
     .option('-r, --recursive', 'delete directories and everything below them')
-    .option(
-      '-f, --force',
-      'ignore missing paths and the objections of programs, and never ask for confirmation',
-    )
-    .option('-y, --yes', 'like --force, and also confirm "/" or a trailing slash')
+    .option('-f, --force', 'ignore missing paths, and never ask for confirmation')
     .option(
       '--if-revision <rev>',
       'delete one file only if it was last written at this revision',

@@ -14,7 +14,7 @@ export const fileJsonHelp = `With --json, each line is {"path": PATH, "revision"
 UTF-8 is in "bodyBase64" instead.`;
 
 export const checkHelp = `A configuration document is first checked by the running programs that follow it, as with "doozer config", and so is any
-other file on a terminal. If one rejects the change, it needs --force, and the exit status is 1.`;
+other file on a terminal. If one rejects the change, nothing is written, and the exit status is 1.`;
 
 export const nodeHelp = `<node> is an id, an id prefix or an address (see "doozer members"). --timeout limits the wait (default 15s); after a timeout,
 the change may still take effect.

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import type { Act } from '../subcommand.ts';
 import { addConfigCommand } from './config.ts';
 import { byHelp, formatExamples } from './help-texts.ts';
-import { atOption, backupKeyOption, messageOption, yesOption } from './shared-options.ts';
+import { atOption, backupKeyOption, messageOption } from './shared-options.ts';
 import { collect } from './value-parsers.ts';
 
 const backupOption = new Option(
@@ -57,7 +57,7 @@ ${byHelp}`)
     .description(`Undoes changes to the files at and below each <path>, which may also be a glob. The rest of the cluster is not affected.
 
 With --to, restores the files that were deleted since then, reverts those that were overwritten, and deletes those that
-were created. If that deletes most of the files, it needs --force. The old state comes from the history, or else from the
+were created. If that deletes most of the files, it is refused. The old state comes from the history, or else from the
 backup. For etcd keys, write a revision as etcd:REVISION or doozer:REVISION, because the two are counted separately.
 
 Without --to, lists the recent changes: the command that made each, its --message, and whether it is undone. For clients
@@ -70,7 +70,7 @@ The command prints its plan and asks before it writes, so a script needs --yes. 
 it. Exit status 1: the plan was refused, it skipped a file that it should have restored, or Kubernetes deleted restored
 objects again.
 
-The plan hides likely secrets. If a running program rejects the result as its configuration, the undo needs --force.
+The plan hides likely secrets. If a running program rejects the result as its configuration, the undo is refused.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64", with any secrets.
@@ -83,10 +83,6 @@ that both writes and deletes is preceded by a line, with "part": true, for its d
     )
     .option('--change <id>', 'undo only this change, such as 41:0a1b2c3d or 42-57')
     .option('--last', 'undo your latest command that is not undone yet')
-    .option(
-      '--force',
-      'also restore the files that were changed again later, and accept a plan that deletes most files or that a program rejects',
-    )
     .option('--deleted', 'only restore deleted files, and leave all existing ones alone')
     .option(
       '--etcd-prefix <prefix>',
@@ -100,12 +96,7 @@ that both writes and deletes is preceded by a line, with "part": true, for its d
       collect,
       [],
     )
-    .option(
-      '--skip-controller-check',
-      'restore Kubernetes objects even if kube-controller-manager has not restarted',
-    )
     .option('--dry-run', 'print the whole plan, and write nothing')
-    .addOption(yesOption)
     .addOption(backupOption)
     .addOption(backupKeyOption)
     .addOption(messageOption)

@@ -2,13 +2,7 @@ import type { Command } from 'commander';
 import { limits } from '../../base/index.ts';
 import type { Act } from '../subcommand.ts';
 import { byHelp, checkHelp, fileJsonHelp, formatExamples } from './help-texts.ts';
-import {
-  leaseOption,
-  messageOption,
-  prefixOption,
-  skipCheckOption,
-  yesOption,
-} from './shared-options.ts';
+import { leaseOption, messageOption, prefixOption } from './shared-options.ts';
 import { parseRevisionOption, parseWholeOption } from './value-parsers.ts';
 
 export function addOriginalCommands(program: Command, act: Act): void {
@@ -25,7 +19,6 @@ ${checkHelp}
 With --lease, the file is deleted when that lease ends.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`)
     .addOption(leaseOption)
-    .addOption(skipCheckOption)
     .addOption(messageOption)
     .addHelpText('after', formatExamples(['printf blue | doozer add /config/colour']))
     .action(act(async () => (await import('../commands/write.ts')).add));
@@ -38,7 +31,7 @@ With <rev> 0 the file must not exist; -1 matches any revision. Fails with REV_MI
 has changed since <rev>.
 
 Empty input is rejected, because the command before it may have failed, or <rev> may be meant as the body. It is accepted
-below /ctl, and if <rev> is 0 or exactly the file's revision.
+below /ctl, with --allow-empty, and if <rev> is 0 or exactly the file's revision.
 A body of more than 1 MiB is rejected before anything is sent.
 
 ${checkHelp}
@@ -46,7 +39,6 @@ ${checkHelp}
 With --lease, the file is deleted when that lease ends.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`)
     .addOption(leaseOption)
-    .addOption(skipCheckOption)
     .addOption(messageOption)
     .addHelpText('after', formatExamples(['printf green | doozer set /config/colour 41']))
     .action(act(async () => (await import('../commands/write.ts')).set));
@@ -96,8 +88,6 @@ options print the command that undoes the deletion.
 With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`)
     .option('--recursive', 'also delete everything below the path')
     .addOption(prefixOption)
-    .addOption(yesOption)
-    .addOption(skipCheckOption)
     .addOption(messageOption)
     .addHelpText('after', formatExamples(['doozer del /config/colour 41']))
     .action(act(async () => (await import('../commands/write.ts')).del, { outlivesReader: true }));

@@ -91,13 +91,6 @@ export const timeoutOption = new Option(
   'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit)',
 ).argParser(parseDurationValue);
 
-export const yesOption = new Option('-y, --yes', 'do not ask for confirmation');
-
-export const skipCheckOption = new Option(
-  '--force',
-  'write even if a running program rejects the value',
-);
-
 // biome-ignore format: one option per line.
 export const checkOptions = [
   new Option('--check <check>', 'the readiness check: tcp, http:/path, https:/path, cmd:COMMAND or none (default tcp)'),

@@ -14,6 +14,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findMissingWrite } from './busy-files.ts';
+import type { UndoCommands } from './commands.ts';
 import { withLongestHistory } from './members.ts';
 import { type CommandPlan, fingerprintBody } from './plan.ts';
 import type { UndoRequest } from './request.ts';
@@ -23,18 +24,25 @@ export async function checkPlan(
   context: CommandContext,
   request: UndoRequest,
   plan: CommandPlan,
+  commands: UndoCommands,
 ): Promise<void> {
   const warn = (text: string): void => context.printNotice(`doozer: warning: ${text}`);
   const lastCopies = describeLastCopies(plan);
-  if (lastCopies !== null && !context.isForced) throw createRefusal(lastCopies);
+  if (lastCopies !== null && !context.lifts('last-copy')) {
+    const isRestorable = plan.listSkipped('changedLater').length > 0;
+    const alternative = isRestorable
+      ? `\nTo restore the skipped files too, and discard what was written to them later, run: ${commands.formatForced()}`
+      : '';
+    throw createRefusal(lastCopies + alternative, context.optionFor('last-copy'));
+  }
   for (const warning of listPlanWarnings(plan)) warn(warning);
   const rest = await checkUnselectedWrites(context, request, plan);
   if (rest !== null) warn(rest);
   if (request.change === null) await rejectMassDeletion(context, request, plan);
 }
 
-const createRefusal = (reason: string): CliError =>
-  new CliError(`not written: ${reason}\nTo write it anyway, add --force`, status.not);
+const createRefusal = (reason: string, option: string): CliError =>
+  new CliError(`not written: ${reason}\nTo write it anyway, add ${option}`, status.not);
 
 /**
  * Returns a warning if the paths omit a part of the change.
@@ -103,11 +111,11 @@ async function hasReplaced(
 
 /** @throws CliError if the plan deletes most of the selected files, as a much too early target does. */
 export async function rejectMassDeletion(
-  { connect, isForced }: CommandContext,
+  { connect, lifts, optionFor }: CommandContext,
   { bareRevision, selection }: UndoRequest,
   { changes }: CommandPlan,
 ): Promise<void> {
-  if (isForced) return;
+  if (lifts('most-files')) return;
   const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
   const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
   const client = await connect();
@@ -124,5 +132,6 @@ export async function rejectMassDeletion(
       : `--to ${bareRevision} is a revision, and the latest is ${await client.revision()}; for minutes, write --to ${bareRevision}m`;
   throw createRefusal(
     `this deletes ${kept.size === 0 ? 'all' : 'most'} of the selected files (${deleted.size}), because they did not exist yet; ${advice}`,
+    optionFor('most-files'),
   );
 }

@@ -9,7 +9,7 @@ export class UndoCommands {
   readonly #context: UndoContext;
   readonly #selection: Selection;
   readonly #targetWords: readonly string[];
-  readonly #needsForce: boolean;
+  readonly #skipsLaterWrites: boolean;
 
   /** @param revision  the state of --to, since "10 minutes ago" would mean another one in a second run. */
   constructor(context: UndoContext, { change, selection }: UndoRequest, revision: number) {
@@ -21,7 +21,7 @@ export class UndoCommands {
         : ['--change', formatChangeReference(change)]),
       ...(context.options.deleted ? ['--deleted'] : []),
     ];
-    this.#needsForce = change !== null || context.options.deleted === true;
+    this.#skipsLaterWrites = change !== null || context.options.deleted === true;
   }
 
   formatRepeated(): string {
@@ -29,16 +29,12 @@ export class UndoCommands {
   }
 
   formatForced(): string {
-    const force = this.#needsForce ? ['--force'] : [];
-    return this.#format(...this.#selection.words, ...this.#targetWords, ...force);
+    const insisting = this.#listInsistingWords(this.#skipsLaterWrites);
+    return this.#format(...this.#selection.words, ...this.#targetWords, ...insisting);
   }
 
   formatForPaths(paths: readonly string[]): string {
-    return this.#format(
-      ...paths,
-      ...this.#targetWords,
-      ...(this.#context.isForced ? ['--force'] : []),
-    );
+    return this.#format(...paths, ...this.#targetWords, ...this.#listInsistingWords(false));
   }
 
   /** Without an id, a reversal for all of `/` would also discard every later write in the cluster. */
@@ -51,6 +47,14 @@ export class UndoCommands {
       '--change',
       id,
     );
+  }
+
+  /** Repeats the doubts that this command has lifted, except that the next one asks again. */
+  #listInsistingWords(addsLaterWrites: boolean): string[] {
+    const { force, allow = [] } = this.#context.options;
+    if (force) return ['--force'];
+    const names = new Set(addsLaterWrites ? [...allow, 'later-writes'] : allow);
+    return [...names].flatMap((name) => ['--allow', name]);
   }
 
   #format(...words: readonly string[]): string {

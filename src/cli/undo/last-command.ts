@@ -84,7 +84,7 @@ export async function findLastCommand(context: UndoContext, selection: Selection
     missing === undefined
       ? describeDoubt(later, reader, isOwn)
       : `your later change ${missing.changeId} cannot be undone from the history: ${describeMissingWrite(missing)}`;
-  if (doubt !== null && options.yes && !options.dryRun)
+  if (doubt !== null && context.lifts('undo-plan') && !options.dryRun)
     throw new CliError(
       `Error: ${doubt}; nothing was changed; omit --yes to see the plan first, or run: ${formatUndo('--change', last.id)}`,
     );

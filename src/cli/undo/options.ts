@@ -5,12 +5,11 @@ type UndoOptions = {
   readonly change?: string;
   readonly last?: boolean;
   readonly force?: boolean;
+  readonly allow?: readonly string[];
   readonly deleted?: boolean;
   readonly etcdPrefix: readonly string[];
   readonly kubernetesNamespace: readonly string[];
-  readonly skipControllerCheck?: boolean;
   readonly dryRun?: boolean;
-  readonly yes?: boolean;
   readonly backup?: string;
   readonly backupKey?: string;
 };

@@ -82,7 +82,7 @@ export function checkNoneBlockedByLease(plan: CommandPlan): void {
   const blocked = plan.listSkipped('leased').filter(({ past }) => past?.isLeased === false);
   if (blocked.length === 0) return;
   throw new CliError(
-    `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease; unless that is a lock in use, delete it and undo with --force`,
+    `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease; unless that is a lock in use, delete it and undo with --allow later-writes`,
     status.mismatch,
     { effect: plan.changes.length === 0 ? 'none' : 'unknown' },
   );

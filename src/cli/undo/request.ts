@@ -35,7 +35,10 @@ export async function parseUndoRequest(
       `doozer: give either --last or --${to === undefined ? 'change' : 'to'}`,
       status.usage,
     );
-  const modifier = (['deleted', 'force'] as const).find((name) => options[name]);
+  const isConfirmed = context.lifts('undo-plan');
+  const modifier =
+    (['deleted', 'force'] as const).find((name) => options[name]) ??
+    (context.lifts('later-writes') ? 'allow later-writes' : undefined);
   // After a partial undo, the user would mean that command, but --last has moved on to the one before.
   if (isLast && modifier !== undefined)
     throw new CliError(
@@ -45,7 +48,7 @@ export async function parseUndoRequest(
   const change: ChangeReference | null = isLast ? { kind: 'id', id: await findLastId() } : named;
   const [shortened] = selection.pathsWithEmptyName;
   // Without --yes, the user sees the plan first.
-  if (to !== undefined && options.yes && shortened !== undefined)
+  if (to !== undefined && isConfirmed && shortened !== undefined)
     throw new CliError(
       `Error: "${shortened}" ends in an empty name, as when a variable is not set; nothing was changed. If you mean all of it, omit the slash`,
     );
@@ -54,7 +57,9 @@ export async function parseUndoRequest(
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
     return { selection, target, change, bareRevision: null };
   }
-  const unused = (['yes', 'deleted', 'force'] as const).find((name) => options[name]);
+  const unused = isConfirmed
+    ? 'yes'
+    : (['deleted', 'force', 'allow'] as const).find((name) => options[name]);
   if (unused === undefined) return null;
   throw new CliError(
     `doozer: --${unused} needs --to or --change, as in --to 1h${unused === 'yes' ? ', or --last' : ''}; omit it to list the recent changes`,

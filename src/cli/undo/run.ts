@@ -44,7 +44,7 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
   const plan = new CommandPlan(await BodyStore.open(terminal), selection, {
     isOneChange: request.change !== null,
     isOnlyDeleted: options.deleted === true,
-    isForced: context.isForced,
+    isForced: context.lifts('later-writes'),
   });
   try {
     const { revision, source } = await fillPlan(context, request, plan);
@@ -54,7 +54,8 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
     if (plan.gapsEndRevision > 0)
       printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
     adviseOnLaterFiles(context, request, source, plan);
-    if (plan.changes.length > 0) await checkPlan(context, request, plan);
+    const commands = new UndoCommands(context, request, revision);
+    if (plan.changes.length > 0) await checkPlan(context, request, plan, commands);
     await checkWithPrograms(
       context,
       plan.changes,
@@ -66,7 +67,6 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
     }
-    const commands = new UndoCommands(context, request, revision);
     if (plan.changes.length === 0) {
       checkEmptyPlan(commands, plan);
       if (plan.notDeletedCount > 0 && plan.unchangedCount === 0)
@@ -121,11 +121,8 @@ function adviseOnLaterFiles(
     );
 }
 
-async function confirm(
-  { options, terminal }: UndoContext,
-  { changes }: CommandPlan,
-): Promise<void> {
-  if (options.yes) return;
+async function confirm({ lifts, terminal }: UndoContext, { changes }: CommandPlan): Promise<void> {
+  if (lifts('undo-plan')) return;
   if (terminal.prompt === undefined)
     throw new CliError(
       'Error: there is no terminal to confirm the undo; nothing was changed; add --yes',
@@ -136,12 +133,12 @@ async function confirm(
 
 /** These writes change no value, so a script without --yes succeeds without them. */
 async function confirmRewrites(
-  { options, terminal }: UndoContext,
+  { lifts, terminal }: UndoContext,
   { rewrites }: CommandPlan,
 ): Promise<boolean> {
   if (rewrites.length === 0) return false;
   const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone?`;
-  return options.yes || (await askYesOrNo(terminal.prompt, question));
+  return lifts('undo-plan') || (await askYesOrNo(terminal.prompt, question));
 }
 
 /** @param revision  the state that the plan returns to. */

@@ -46,7 +46,9 @@ function describeRemainder(undo: UndoSummary, run: UndoRun): string[] {
     paths.length > 0 && `Skipped ${formatPaths(paths)}: ${why}.`;
   const failed = run.listPaths('conflict', 'tooLarge', 'lastCopy');
   const options =
-    skippedCounts.changedLater + run.listPaths('conflict').length > 0 ? ['--force'] : [];
+    skippedCounts.changedLater + run.listPaths('conflict').length > 0
+      ? ['--allow', 'later-writes']
+      : [];
   return [
     describeSkips('changedLater', 'changed again later'),
     describeSkips('leased', 'a file with a lease may be a lock'),

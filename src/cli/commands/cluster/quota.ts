@@ -11,6 +11,7 @@ import {
 import type { QuotaEntry } from '../../../protocol/native/index.ts';
 import { parsePathArgument } from '../../arguments/path-argument.ts';
 import { writeBuffered } from '../../files/buffered-output.ts';
+import { DeletionGuard } from '../../files/deletion-guard.ts';
 import { adviseOnMissingPath } from '../../files/missing-path.ts';
 import { formatTable } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
@@ -41,6 +42,8 @@ export const quota: Action<QuotaOptions> = async (context, [given]) => {
   const path = parsePathArgument(given) as Path;
   const problem = checkQuotaDirectory(path);
   if (problem !== null) throw new CliError(`Error: ${problem}`, status.usage);
+  if (changes !== null)
+    await new DeletionGuard(context, given).confirm(`Change the quota of all of ${path}`, false);
   const client = await context.connect();
   // The guard protects a maximum that the command keeps from another operator's change.
   const guard = changes === null ? 0 : ((await client.get(toQuotaFile(path)))?.revision ?? 0);

@@ -30,7 +30,7 @@ export async function checkKubernetesPlan(
   }
   for (const objects of await findPlannedObjects(plan)) {
     await warnAboutObjects(context, objects);
-    if (!context.options.skipControllerCheck) await checkCollector(context, objects, revision);
+    if (!context.lifts('old-controller')) await checkCollector(context, objects, revision);
   }
 }
 
