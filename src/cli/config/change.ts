@@ -12,6 +12,7 @@ import {
   describeUnread,
   findObjection,
 } from '../../protocol/native/index.ts';
+import type { DoubtName } from '../doubts/table.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -25,12 +26,16 @@ import {
   getProgramsMin,
   getWaitMs,
   hasRejection,
+  isSilent,
   isUnanimous,
   suggestFollowedPath,
   survey,
   toStatusQuery,
   trySurvey,
 } from './programs.ts';
+
+/** A reason not to write, and the doubt whose option overrides it. */
+export type Objection = { readonly doubt: DoubtName; readonly reason: string };
 
 export type ConfigChange = {
   /** What the programs are offered. */
@@ -40,14 +45,14 @@ export type ConfigChange = {
   readonly differences: readonly Difference[];
   readonly warnings: readonly string[];
   /** Signs of a typing error. They stop the change, unless a program can tell which settings it reads. */
-  readonly doubts?: readonly string[] | undefined;
+  readonly doubts?: readonly Objection[] | undefined;
   /** True for a rollback, whose names are not typed. */
   readonly isEarlierState?: boolean;
   /** Resolves with the new revision. It is `null` if all is stored already. @throws ERR_REV_MISMATCH */
   readonly write: (() => Promise<number>) | null;
 };
 
-/** A forced change does not depend on the responses. Its offer only finds the programs that must confirm it. */
+/** A change that overrides every response does not wait for them. Its offer only finds the programs that must confirm it. */
 const forcedOfferMs = 200;
 
 /** Makes the change that `plan` returns, and starts again if another client writes first. Returns the exit status. */
@@ -57,19 +62,22 @@ export async function makeChange(
   plan: () => Promise<ConfigChange>,
 ): Promise<number> {
   const waitMs = getWaitMs(context);
-  const isOfferMoot = context.isForced && !context.options.dryRun && getProgramsMin(context) === 0;
+  const overridesPrograms = context.lifts('rejected') && context.lifts('silent');
+  const isOfferMoot = overridesPrograms && !context.options.dryRun && getProgramsMin(context) === 0;
   const offerMs = isOfferMoot ? Math.min(waitMs, forcedOfferMs) : waitMs;
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
     const change = await plan();
     const { files, write } = change;
     const paths = files.length === 0 ? [path] : files.map((file) => file.path);
-    const offered = await (context.isForced ? trySurvey : survey)(
+    const offered = await (overridesPrograms ? trySurvey : survey)(
       context,
       write === null
         ? toStatusQuery(paths, change.revision, waitMs)
         : { files, isOffer: true, revision: change.revision, waitMs: offerMs },
     );
-    const outcome = { path, change, revision: change.revision, isWritten: false };
+    const ignored = context.lifts('silent') ? offered.programs.filter(isSilent) : [];
+    const ignoredIds = new Set(ignored.map(({ id }) => id));
+    const outcome = { path, change, ignoredIds, revision: change.revision, isWritten: false };
     const shortage = findShortage(context, offered);
     if (shortage !== null) {
       await printChange(context, outcome, offered);
@@ -79,19 +87,14 @@ export async function makeChange(
       );
       return status.not;
     }
-    const isOverridden =
-      context.isForced || (context.options.ignoreSilent && !hasRejection(offered));
-    const objection = isOverridden ? null : findObjection(offered);
+    const stands = ({ doubt }: Objection): boolean => !context.lifts(doubt);
+    const objection = listObjections(offered).find(stands);
     if (write === null) {
       const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
-      return objection === null ? exitStatus : status.not;
+      return objection === undefined ? exitStatus : status.not;
     }
-    if (objection !== null) {
-      const flag = hasRejection(offered) ? '--force' : '--ignore-silent';
-      return refuse(context, outcome, offered, objection, flag);
-    }
-    const mistake = context.isForced ? null : await findMistake(context, outcome, offered);
-    if (mistake !== null) return refuse(context, outcome, offered, mistake, '--force');
+    const obstacle = objection ?? (await listMistakes(context, outcome, offered)).find(stands);
+    if (obstacle !== undefined) return refuse(context, outcome, offered, obstacle);
     if (context.options.dryRun) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
@@ -115,6 +118,8 @@ export async function makeChange(
 type Outcome = {
   readonly path: string;
   readonly change: ConfigChange;
+  /** The programs that were silent before the write, and need not confirm it. */
+  readonly ignoredIds: ReadonlySet<string>;
   readonly revision: number;
   readonly isWritten: boolean;
 };
@@ -132,16 +137,29 @@ const listUnreadWarnings = (
       .map(({ previous, setting }) => ({ setting, isNew: previous === null })),
   );
 
-/** Returns why a change that no program rejects is probably mistyped, or `null`. */
-async function findMistake(
+function listObjections(offered: ConfigSurvey): Objection[] {
+  const programs = offered.programs.filter(({ verdict }) => verdict !== 'rejects');
+  const rejection = hasRejection(offered) ? findObjection(offered) : null;
+  const silence = findObjection({ ...offered, programs });
+  return [...toObjections('rejected', rejection), ...toObjections('silent', silence)];
+}
+
+const toObjections = (doubt: DoubtName, reason: string | null): Objection[] =>
+  reason ? [{ doubt, reason }] : [];
+
+/** Returns the signs that a change is mistyped. */
+async function listMistakes(
   context: CommandContext,
   { change: { differences, doubts = [], isEarlierState }, path }: Outcome,
   { programs, unchecked }: ConfigSurvey,
-): Promise<string | null> {
-  if (isEarlierState) return null;
-  const near = await suggestFollowedPath(context, path, { programs, unchecked });
-  if (near !== null) return `no program follows ${path}; ${near}`;
-  if (programs.every(({ unread }) => unread === undefined)) return doubts[0] ?? null;
+): Promise<readonly Objection[]> {
+  // A rejection that the user overrides says more than a guess would.
+  if (isEarlierState || hasRejection({ programs, unchecked })) return [];
+  const near = context.lifts('new-name')
+    ? null
+    : await suggestFollowedPath(context, path, { programs, unchecked });
+  if (near !== null) return toObjections('new-name', `no program follows ${path}; ${near}`);
+  if (programs.every(({ unread }) => unread === undefined)) return doubts;
   const misspelt = programs.map((program) => ({
     ...program,
     unread: program.unread?.filter(({ similar }) => similar !== null),
@@ -149,7 +167,8 @@ async function findMistake(
   const added = differences
     .filter(({ previous }) => previous === null)
     .map(({ setting }) => ({ setting, isNew: false }));
-  return describeUnread({ programs: misspelt, unchecked }, path, added).join('\n  ') || null;
+  const lines = describeUnread({ programs: misspelt, unchecked }, path, added);
+  return toObjections('new-name', lines.join('\n  '));
 }
 
 /** Prints the warnings and the changed settings or, with --json, the whole result. */
@@ -178,12 +197,11 @@ async function refuse(
   context: CommandContext,
   outcome: Outcome,
   offered: ConfigSurvey,
-  reason: string,
-  flag: string,
+  { doubt, reason }: Objection,
 ): Promise<number> {
   await printChange(context, outcome, offered);
   context.printNotice(
-    `not written: ${reason}${formatFindings(offered)}\nTo write it anyway, add ${flag}`,
+    `not written: ${reason}${formatFindings(offered)}\nTo write it anyway, add ${context.optionFor(doubt)}`,
   );
   return status.not;
 }
@@ -227,12 +245,18 @@ async function reportUse(
 
 async function conclude(
   context: CommandContext,
-  { change, path }: Outcome,
+  { change, ignoredIds, path }: Outcome,
   line: string,
-  result: ConfigSurvey,
+  result: ConfigSurvey & Partial<Confirmation>,
 ): Promise<number> {
   if (!context.isJson) await context.terminal.write(`${line}${formatFindings(result)}\n`);
   for (const warning of listUnreadWarnings(path, change, result))
     context.printNotice(`doozer: warning: ${warning}`);
-  return isUnanimous(result) ? status.done : status.unconfirmed;
+  const { gone = [], programs, unchecked } = result;
+  const counted = {
+    programs: programs.filter((one) => !(isSilent(one) && ignoredIds.has(one.id))),
+    gone: gone.filter(({ id }) => !ignoredIds.has(id)),
+    unchecked,
+  };
+  return isUnanimous(counted) ? status.done : status.unconfirmed;
 }

@@ -22,7 +22,7 @@ import type { DocumentContents } from '../formats/collector.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { type ConfigChange, makeChange } from './change.ts';
+import { type ConfigChange, makeChange, type Objection } from './change.ts';
 import type { ConfigContext } from './options.ts';
 import {
   describeNewSetting,
@@ -127,7 +127,7 @@ export async function toConfigChange(
   context: ConfigContext,
   directory: string,
   changes: readonly FileChange[],
-  doubts: readonly string[] = [],
+  doubts: readonly Objection[] = [],
 ): Promise<ConfigChange> {
   const { ifRevision, type } = context.options;
   for (const [name, value] of Object.entries({ 'if-revision': ifRevision, type })) {
@@ -231,10 +231,10 @@ export function setInDirectory(
     if (
       typeof last === 'number' &&
       selectAt(files, parent).length === existing.length &&
-      !context.isForced
+      !context.lifts('empty-list')
     ) {
       throw new CliError(
-        `Error: a directory cannot keep an empty list, so programs would get their default for ${parent}; nothing was written. Use a document, or add --force`,
+        `Error: a directory cannot keep an empty list, so programs would get their default for ${parent}; nothing was written. Use a document, or add ${context.optionFor('empty-list')}`,
       );
     }
     // Without brackets the number may be an id, which must not change.
@@ -284,11 +284,11 @@ export function applyToDirectory(
     throw new CliError(`Error: the input ${contents.likelyMistake}; nothing was written`);
   return makeChange(context, directory, async () => {
     const client = await context.connect();
-    const deletes = context.isForced ? 'surplus' : 'items';
+    const deletes = context.lifts('surplus-files') ? 'surplus' : 'items';
     const plan = await planImport(client, directory, contents, { isDryRun: true, deletes });
     if (plan.foreignItems.length > 0)
       throw new CliError(
-        `Error: ${describeForeignItems(plan.foreignItems)}; nothing was written. To delete them, add --force; to keep them, use "doozer import --merge"`,
+        `Error: ${describeForeignItems(plan.foreignItems)}; nothing was written. To delete them, add ${context.optionFor('surplus-files')}; to keep them, use "doozer import --merge"`,
       );
     return toConfigChange(context, directory, plan.changes);
   });

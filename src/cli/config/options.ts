@@ -2,8 +2,6 @@ import type { CommandContext } from '../subcommand.ts';
 
 type ConfigOptions = {
   readonly dryRun?: boolean;
-  readonly force?: boolean;
-  readonly ignoreSilent?: boolean;
   readonly minPrograms?: number;
   readonly to?: string;
   readonly wait?: string;

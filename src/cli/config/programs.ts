@@ -98,6 +98,8 @@ export async function confirm(
   }
 }
 
+export const isSilent = ({ verdict }: ConfigProgram): boolean => verdict === 'silent';
+
 export const hasRejection = ({ programs }: ConfigSurvey): boolean =>
   programs.some(({ verdict }) => verdict === 'rejects');
 

@@ -116,7 +116,10 @@ async function planSet(
   const warnings: string[] = [];
   const [expected, actual] = [describeType(model), describeType(value.value)];
   if (type === null && model !== undefined && model !== null && expected !== actual)
-    doubts.push(`${setting} would become ${actual} instead of ${expected}`);
+    doubts.push({
+      doubt: 'new-type',
+      reason: `${setting} would become ${actual} instead of ${expected}`,
+    });
   if (type === null && typeof model === 'string' && isLikelyJson(text, model))
     warnings.push(`${setting} stays a string; to store the value as JSON, add --type json`);
   return { edit: { kind: 'set', keys, ...value }, doubts, warnings };

@@ -7,6 +7,7 @@ import {
   type SettingKey,
 } from '../../core/documents/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import type { Objection } from './change.ts';
 
 /** Consecutive `bare` parts may form one key with dots. An `index` without text is a new last item. */
 export type NamePart = { readonly kind: 'bare' | 'quoted' | 'index'; readonly text: string };
@@ -188,7 +189,8 @@ export const noSuchSetting = (path: string, setting: string, found: FoundSetting
   );
 
 /** Returns a doubt if the new setting at `keys` may be a typing error. Quotes show that it is meant. */
-export function describeNewSetting(found: FoundSetting, keys: readonly SettingKey[]): string[] {
+export function describeNewSetting(found: FoundSetting, keys: readonly SettingKey[]): Objection[] {
   const suggestion = found.missing[0]?.kind === 'bare' ? suggestSetting(found) : '';
-  return suggestion === '' ? [] : [`${formatSettingName(keys)} is a new setting${suggestion}`];
+  const reason = `${formatSettingName(keys)} is a new setting${suggestion}`;
+  return suggestion === '' ? [] : [{ doubt: 'new-name', reason }];
 }

@@ -16,6 +16,7 @@ export type Doubt = {
 };
 
 const yes = { option: '-y, --yes', help: 'do not ask for confirmation' };
+const changingConfig = ['config apply', 'config set', 'config rollback'];
 
 // biome-ignore format: one doubt per line.
 const ofFiles = {
@@ -26,7 +27,7 @@ const ofFiles = {
   'failed-input': { when: 'the input looks like the output of a failed or mistaken command', commands: ['import'] },
   'ambiguous-input': { when: 'the input may be misread', forced: ['import', 'config apply'] },
   'document-name': { when: 'the new directory has the name of a document', forced: ['import'] },
-  'surplus-files': { when: 'a list lacks stored files that may not be its items, which are then deleted', option: '--prune-lists', help: 'delete every file inside a list that the input lacks, and no other', commands: ['import'] },
+  'surplus-files': { when: 'a list lacks stored files that may not be its items, which are then deleted', option: '--prune-lists', help: 'delete every file inside a list that the input lacks, and no other', forced: ['config apply'], commands: ['import'] },
   'undo-plan': { when: 'you have not confirmed the plan', ...yes, commands: ['undo'] },
   'later-writes': { when: 'files were changed again later, which is then discarded', forced: ['undo'] },
   'last-copy': { when: 'the plan may delete the only copy of a moved file', forced: ['undo'] },
@@ -36,7 +37,11 @@ const ofFiles = {
 
 // biome-ignore format: one doubt per line.
 const ofConfiguration = {
-  rejected: { when: 'a running program rejects the change', forced: ['put', 'set', 'add', 'del', 'cp', 'mv', 'import', 'undo'], commands: ['rm'] },
+  rejected: { when: 'a running program rejects the change', forced: ['put', 'set', 'add', 'del', 'cp', 'mv', 'import', 'undo', ...changingConfig], commands: ['rm'] },
+  silent: { when: 'a running program does not respond', option: '--ignore-silent', forced: changingConfig },
+  'new-name': { when: 'a new path or setting resembles a known one', option: '--new', forced: ['config apply', 'config set'] },
+  'new-type': { when: 'a setting changes its type, and no program reports its settings', forced: ['config set'] },
+  'empty-list': { when: 'a list in a directory loses its last item, so that programs get their default', forced: ['config set'] },
 } as const satisfies Record<string, Doubt>;
 
 // biome-ignore format: one doubt per line.

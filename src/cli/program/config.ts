@@ -16,7 +16,7 @@ export function addConfigCommand(program: Command, act: Act): void {
 apply, set and rollback first offer the change to the programs that follow <path>, which validate it with their own schemas.
 If one rejects it or does not respond, nothing is written. After the write, they wait until each program confirms that it
 uses it. A setting that no program reads is written, with a warning. A near miss of a setting or of a followed path needs
---force.
+--new.
 
 Each change prints the changed settings with "-" and "+", and hides likely secrets. With --json, it prints {"path",
 "revision", "written", "programs", "unchecked", "changes"}. Each change has "setting" and "change", and "previous" and "value"
@@ -24,7 +24,7 @@ unless it is "hidden". Each program is as in "config status".
 
 Exit status 1 if an objection or a near miss stops the change, if the document or the setting does not exist, or if
 --if-revision or --min-programs fails. Exit status 3 if the command went ahead, but not every program has confirmed or a
-node could not be checked.`);
+node could not be checked. With --ignore-silent, a program that responds neither before nor after the write does not count.`);
   // The exit status follows the output.
   const traits = { outlivesReader: true };
 
@@ -115,14 +115,6 @@ const changing = (command: Command): Command =>
     .option(
       '--dry-run',
       'print the changed settings and check them with the programs, but write nothing',
-    )
-    .option(
-      '--force',
-      'write even if a program rejects the change or does not respond, or if the change looks like a mistake',
-    )
-    .option(
-      '--ignore-silent',
-      'write even if a program does not respond, provided that none rejects the change',
     )
     .option(
       '--if-revision <rev>',

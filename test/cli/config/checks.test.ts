@@ -28,7 +28,7 @@ const unreadLine = (setting: string, similar: string): string =>
   `no program reads ${setting} through its schema; did you mean ${similar}?`;
 
 test.each(['zod', 'valibot', 'wrapped valibot', 'ArkType'])(
-  'with %s, a misspelt setting needs --force, and is named with the declared one',
+  'with %s, a misspelt setting needs --new, and is named with the declared one',
   async (name) => {
     const { array, boolean, number, object, optional, record, string } = libraries[name];
     const schema = object({
@@ -45,7 +45,7 @@ test.each(['zod', 'valibot', 'wrapped valibot', 'ArkType'])(
       expect.stringContaining(unreadLine('maintenence', 'maintenance')),
     ]);
     expect(errors).not.toContain('old');
-    await run(`config set ${path} maintenence true --force`);
+    await run(`config set ${path} maintenence true --new`);
     expect(await readText(path)).toContain('maintenence: true');
     expect((await run(`config set ${path} hosts[0].prot 2 --dry-run`)).errors).toContain(
       unreadLine('hosts[0].prot', 'hosts[0].port'),
@@ -369,4 +369,15 @@ test('the key 1.10 is not removed as 1.1, and is not changed without a warning',
     'v.1.1 names the unquoted key v["1.10"]',
   );
   expect(await readText('/versions.yaml')).toBe('v:\n  1.10: c\n');
+});
+
+test('--new and --allow each lift one doubt, and leave the schemas on', async () => {
+  await client().set('/narrow.yaml', 'url: a\n');
+  await follow('/narrow.yaml', z.object({ url: z.string() }));
+  const invalid = await run('config apply /narrow.yaml --new', 'url2: b');
+  expect(invalid.errors).toContain('add --allow rejected');
+  const misspelt = await run('config set /narrow.yaml url2 b --allow rejected --ignore-silent');
+  expect(misspelt.errors).toContain('add --new');
+  expect(await readText('/narrow.yaml')).toBe('url: a\n');
+  expect((await run('config set /narrow.yaml url2 b --force')).status).toBe(0);
 });

@@ -194,14 +194,25 @@ test('silence is not consent', async () => {
     );
     expect(refused.status).toBe(1);
   });
+  await follow('/slow.json', workers);
   let count = 5;
   await withEnoughTime(200, async (ms) => {
     const line = `config set /slow.json workers ${count++} --wait ${ms}ms --ignore-silent`;
     expect(await run(line)).toMatchObject({
-      status: 3,
-      output: expect.stringContaining('in use by 0 of 1 program'),
+      status: 0,
+      output: expect.stringContaining('in use by 1 of 2 programs'),
     });
   });
+});
+
+test('--ignore-silent does not excuse a program that falls silent after the write @slow', async () => {
+  const revision = await operator.set('/stuck.json', '{"workers": 4}');
+  const isUnwritten = async () => (await operator.stat('/stuck.json')).revision === revision;
+  await follow(
+    '/stuck.json',
+    workers.refine(async () => (await isUnwritten()) || new Promise(() => {})),
+  );
+  expect((await run('config set /stuck.json workers 5 --ignore-silent')).status).toBe(3);
 });
 
 test('--ignore-silent does not override a rejection @slow', async () => {

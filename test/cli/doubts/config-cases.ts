@@ -1,3 +1,90 @@
-import type { DoubtCase } from './harness.ts';
+import { z } from 'zod';
+import { until } from '../../support/until.ts';
+import type { DoubtCase, Site } from './harness.ts';
 
-export const configCases: DoubtCase[] = [];
+/** Returns a step that starts a program. */
+const following = (path: string, schema) => async (site: Site) => {
+  await site.client.config(path, schema, { onError: () => {} });
+  await until(async () => (await site.run(`config status ${path} --json`)).output !== '');
+};
+
+const shop = z.object({ port: z.number(), url: z.string().optional() });
+const files = { '/shop.yaml': 'port: 80\n' };
+const after = following('/shop.yaml', shop);
+const correct = { line: 'config set /shop.yaml port 81', changes: { '/shop.yaml': 'port: 81\n' } };
+
+export const configCases: DoubtCase[] = [
+  {
+    doubt: 'rejected',
+    command: 'config set',
+    files,
+    after,
+    line: 'config set /shop.yaml port eighty',
+    changes: { '/shop.yaml': 'port: eighty\n' },
+    status: 3,
+    correct,
+  },
+  {
+    doubt: 'silent',
+    command: 'config set',
+    files,
+    after: following(
+      '/shop.yaml',
+      shop.refine(({ port }) => port !== 82 || new Promise(() => {})),
+    ),
+    line: 'config set /shop.yaml port 82 --wait 300ms',
+    changes: { '/shop.yaml': 'port: 82\n' },
+    correct,
+  },
+  {
+    doubt: 'new-name',
+    command: 'config set',
+    files,
+    after,
+    line: 'config set /shop.yaml url2 b',
+    changes: { '/shop.yaml': 'port: 80\nurl2: b\n' },
+    correct: {
+      line: 'config set /shop.yaml url b',
+      changes: { '/shop.yaml': 'port: 80\nurl: b\n' },
+    },
+  },
+  {
+    doubt: 'new-name',
+    command: 'config apply',
+    files: { '/shop-eu.yaml': 'port: 80' },
+    after: following('/shop-eu.yaml', shop),
+    line: 'config apply /shop-us.yaml',
+    input: 'port: 81',
+    changes: { '/shop-us.yaml': 'port: 81' },
+    correct: {
+      line: 'config apply /billing.yaml',
+      input: 'port: 81',
+      changes: { '/billing.yaml': 'port: 81' },
+    },
+  },
+  {
+    doubt: 'new-type',
+    command: 'config set',
+    files,
+    line: 'config set /shop.yaml port eighty',
+    changes: { '/shop.yaml': 'port: eighty\n' },
+    correct,
+  },
+  {
+    doubt: 'empty-list',
+    command: 'config set',
+    files: { '/shop/hosts/0': 'a', '/shop/users/0': 'b', '/shop/users/1': 'c' },
+    line: 'config set /shop hosts[0] --remove',
+    changes: { '/shop/hosts/0': null },
+    correct: { line: 'config set /shop users[1] --remove', changes: { '/shop/users/1': null } },
+  },
+  {
+    doubt: 'surplus-files',
+    command: 'config apply',
+    files: { '/shop/hosts/0': 'a', '/shop/hosts/note': 'b', '/shop/password': 'c' },
+    line: 'config apply /shop',
+    input: '{"hosts": ["d"]}',
+    changes: { '/shop/hosts/0': 'd', '/shop/hosts/note': null },
+    correct: { line: 'config apply /shop', input: '{"port": 1}', changes: { '/shop/port': '1' } },
+  },
+];

@@ -16,6 +16,8 @@ export type DoubtCase = Use & {
   doubt: string;
   /** The command's name in the table. */
   command: string;
+  /** The exit status after the advice, if it is not 0. */
+  status?: number;
   /** The files at the start. */
   files?: Record<string, string>;
   /** Runs before the cluster ages. */
@@ -113,7 +115,7 @@ export function findAdvisedOption(errors: string, command: string): string[] {
 export function testDoubts(cases: readonly DoubtCase[]): void {
   const createSite = useSites();
   for (const one of cases) {
-    const names = 'doubt command files before after correct line input changes'.split(' ');
+    const names = 'doubt command files before after correct line input changes status'.split(' ');
     rejectUnknownOptions(one, names);
     const { doubt, command, correct } = one;
     describe.each(clusterKinds)(`${command}, ${doubt}, on a cluster that is %s`, (kind) => {
@@ -131,7 +133,7 @@ export function testDoubts(cases: readonly DoubtCase[]): void {
         );
         await expectChanges(site, one.changes, async () => {
           const { status, errors } = await site.run([...refusal.words, ...option], one.input);
-          expect(status, errors).toBe(0);
+          expect(status, errors).toBe(one.status ?? 0);
         });
       });
 
