@@ -203,8 +203,10 @@ test('a node does not leave while its request to attach may still add it', async
   vi.spyOn(Node.prototype, 'changeMembership').mockImplementation(async function (change, at) {
     if (change.kind === 'add' && change.id === id) {
       isAsking = true;
-      await new Promise((resolve) => script.world.after(2500, resolve));
+      // The handshakes resume at once, instead of after their backoff.
+      detectorOfD.onContestedEntriesOutvoted();
     }
+    if (change.kind === 'add') await new Promise((resolve) => script.world.after(2500, resolve));
     return changeMembership.call(this, change, at);
   });
   const { onReport } = RollbackDetector.prototype;

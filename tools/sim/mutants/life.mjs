@@ -155,6 +155,7 @@ export const life = [
     id: 'outvoted-log-not-kept',
     bug: 'a node that the others need discards its conflicting log instead of setting it aside',
     file: 'src/server/wal/unmerged.js',
+    test: 'test/server/wal/unmerged.test.ts',
     wanted: { oldCopies: true },
     edits: [['await disk.rename(name, ', 'await disk.remove(name, ']],
   },

@@ -527,10 +527,7 @@ export const raft = [
     test: 'test/core/raft/paper.test.ts',
     edits: [
       ['if (meta.index > raft.commitIndex) {', 'if (meta.index >= raft.snapshot.index) {'],
-      [
-        'if (raft.log.contains(meta))\n            commitThrough(raft, meta.index);\n        else\n            installSnapshot(raft, meta);',
-        'installSnapshot(raft, meta);',
-      ],
+      ['if (raft.log.contains(meta))', 'if (false)'],
     ],
   },
   {
