@@ -273,6 +273,8 @@ export class Wal {
       await syncSubdirectory(disk, directory);
     await finishTailRewrite(disk);
     for (const tempPath of [partialSegmentPath, snapshotPartPath]) await disk.remove(tempPath);
+    // The data stays in use, as when an operator has put a copy back.
+    await disk.remove(dataDirNames.unmerged);
     const hardState = await openHardState(disk, identity.nodeId);
     const found = await examineDataDir(disk, identity, hardState.state, { loadedBytesMax })
       .then((examined) => {

@@ -78,3 +78,12 @@ test('a check does not take a partly moved log for a damaged one', async () => {
   await wal.stop();
   await expect(checkDataDir(disk)).rejects.toThrow('start the node to finish that');
 });
+
+test('a copy that is used again loses its mark, so that a later removal raises no alarm', async () => {
+  const { disk, wal } = await createResumedWal();
+  await wal.markUnmerged();
+  await wal.recover();
+  await wal.moveDataAside();
+  expect(await listUnmergedCopies(disk)).toEqual([]);
+  await wal.stop();
+});
