@@ -337,7 +337,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.click('dialog .confirm');
     await waitForNotice('Undid 57 of 61 files');
     expect(await page.textContent('.notice')).toMatch(
-      /\/gone\/lock.*\/gone\/5, \/gone\/7: .*\/gone\/30: .*doozer undo \/gone .* --force/,
+      /\/gone\/lock.*\/gone\/5, \/gone\/7: .*\/gone\/30: .*doozer undo \/gone .* --allow later-writes/,
     );
     expect(await readAll('/gone')).toEqual({ ...before, 5: 'newer', '7/below': 'newer' });
   });
@@ -413,7 +413,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await waitFor('dialog .skipped .diff');
     await page.click('dialog .confirm');
     await waitForNotice('Undid 3 of 4 files. Skipped /shifted/from/a');
-    expect(await page.textContent('.notice')).toContain('--force');
+    expect(await page.textContent('.notice')).toContain('--allow later-writes');
   });
 
   test('does not report success if the history lacks the start of the change', async () => {

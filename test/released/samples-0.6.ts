@@ -51,12 +51,11 @@ sample(
     const input = '{"list": [{}, {"host": "c"}]}';
     const runImport = (flags) =>
       sandbox.run('current', `${doozer} import /marked-2${flags}`, input);
-    // 0.6.0 also marked imports of numbered records as lists, so its mark does not permit a deletion.
-    const isKept = sandbox.version === '0.6.0';
-    if (isKept) expect((await runImport('')).err).toContain('nothing was written');
-    const imported = await runImport(isKept ? ' --merge' : '');
+    // The history marks the earlier import as one of lists, which no longer permits a deletion.
+    expect((await runImport('')).err).toContain('nothing was written');
+    const imported = await runImport(' --prune-lists');
     expect(imported.out).toContain('changed /marked-2/list/1/host\n');
-    expect((await client.get('/marked-2/list/2/host')) !== null).toBe(isKept);
+    expect(await client.get('/marked-2/list/2/host')).toBeNull();
   },
 );
 

@@ -16,7 +16,7 @@ export type ChangePurpose = {
   /** The id of the change that this one undoes, or revisions such as `42-57`. */
   readonly undoes: string;
   readonly message: string;
-  /** True if every numbered file that the change writes is an item of a list. */
+  /** Set by the imports of lists up to 0.10.0. Stored entries have it, and no command reads it. */
   readonly isListImport: boolean;
 };
 

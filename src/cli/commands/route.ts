@@ -76,11 +76,14 @@ export const route: Action<RouteOptions> = async (context, [hostAndPath, service
     );
   }
   const client = await context.connect();
-  const confirmLoss = (old: Route): Promise<void> =>
-    new DeletionGuard(context, hostAndPath).confirm(
+  // Only the main route has another spelling, because /api/ and /api are different routes.
+  const confirmLoss = async (old: Route): Promise<void> => {
+    if (prefix !== '/' || !hostAndPath.endsWith('/')) return;
+    await new DeletionGuard(context, hostAndPath).confirm(
       `${to === null ? 'Remove' : 'Replace'} the route of ${host}${prefix} to ${old.service}`,
       false,
     );
+  };
   const before = await updateRoute(
     client,
     host.replace('*', wildcardLabel),

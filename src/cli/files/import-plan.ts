@@ -44,7 +44,7 @@ type ImportOptions = {
 };
 
 export const describeForeignItems = (paths: readonly string[]): string =>
-  `a list in the input omits ${formatNames(paths)}, which may be other data than its former items`;
+  `a list in the input omits ${formatNames(paths)}, and a directory does not record whether they are its former items or other data`;
 
 /** The heap that applying a planned change takes, as measured on Node 26. */
 const bytesPerChange = 130;
@@ -65,14 +65,11 @@ export async function planImport(
   }
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
-  const storedNamesByList = new Map<string, Set<string>>();
+  const isInList = (path: string): boolean =>
+    ancestorPaths(path as Path).some((above) => lengthByListPath.has(above));
   for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
     checkMemory();
     const { body: stored, lease, path, revision: existingRevision } = file;
-    const places =
-      deletes === 'items' || deletes === 'surplus' ? locateInLists(path, lengthByListPath) : [];
-    for (const { list, name } of places)
-      storedNamesByList.set(list, (storedNamesByList.get(list) ?? new Set<string>()).add(name));
     const body = files.get(path) ?? null;
     const change = {
       path,
@@ -82,7 +79,8 @@ export async function planImport(
     };
     if (body === null) {
       others.add(path);
-      if (lease === 0 && (deletes === 'all' || places.length > 0)) deletions.set(path, change);
+      if (lease === 0 && (deletes === 'all' || (deletes !== 'none' && isInList(path))))
+        deletions.set(path, change);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
     else writes.set(path, change);
   }
@@ -92,7 +90,7 @@ export async function planImport(
     if (!deletions.has(path))
       throw obstacleError(
         path,
-        deletes === 'all' ? 'it has a lease, so delete it first' : 'delete it, or add --prune',
+        deletes === 'all' ? 'it has a lease, so delete it first' : 'delete it first',
       );
   }
   // Other deletions come last, so that an import that stops halfway has removed as little as possible.
@@ -100,34 +98,6 @@ export async function planImport(
     [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
   return {
     changes: [...deleted(true), ...writes.values(), ...deleted(false)],
-    foreignItems:
-      deletes === 'items'
-        ? listForeignItems(deletions.keys(), lengthByListPath, storedNamesByList)
-        : [],
+    foreignItems: deletes === 'items' ? [...deletions.keys()] : [],
   };
-}
-
-/** Returns the list and the name in it, for each of the input's lists that contains `path`. */
-const locateInLists = (path: string, lengthByListPath: ReadonlyMap<string, number>) =>
-  ancestorPaths(path as Path)
-    .filter((list) => lengthByListPath.has(list))
-    .map((list) => ({ list, name: path.slice(list.length + 1).split('/', 1)[0] ?? '' }));
-
-/**
- * Returns the `paths` that are not in a surplus item of a stored list, whose names are 0 to n. Other numbers
- * may be ids, and an empty list may be a placeholder for what a program writes.
- */
-function listForeignItems(
-  paths: Iterable<string>,
-  lengthByListPath: ReadonlyMap<string, number>,
-  storedNamesByList: ReadonlyMap<string, ReadonlySet<string>>,
-): string[] {
-  const storedLists = new Set<string>();
-  for (const [list, names] of storedNamesByList)
-    if (names.values().every((_, index) => names.has(String(index)))) storedLists.add(list);
-  const isSurplus = ({ list, name }: { list: string; name: string }): boolean => {
-    const length = lengthByListPath.get(list) ?? 0;
-    return storedLists.has(list) && length > 0 && Number(name) >= length;
-  };
-  return [...paths].filter((path) => !locateInLists(path, lengthByListPath).some(isSurplus));
 }

@@ -18,6 +18,7 @@ testDoubts(cases);
 const testedElsewhere = {
   'no-majority': 'test/cli/doubts/members.test.ts',
   unresponsive: 'test/cli/doubts/members.test.ts',
+  'old-controller': 'test/cli/undo/kubernetes.test.ts',
   'drop-keys': 'test/server/daemon/lost-values.test.ts',
   'unsearched-copies': 'test/server/daemon/lost-values.test.ts',
   'secret-in-use': 'test/cli/access.test.ts',

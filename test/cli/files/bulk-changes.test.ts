@@ -108,7 +108,7 @@ describe('a failed command in place of the input', () => {
 
   it('fails for a large .env export that is cut near a line feed or within a marker', async () => {
     await fill('/cut-env', { ...files, large: 'x'.repeat(40_000) });
-    const whole = Buffer.from((await run('export /cut-env --format env')).output);
+    const whole = Buffer.from((await run('export /cut-env --format env --allow base64')).output);
     const revision = await client().revision();
     for (let length = 0; length < whole.length - 1; length++) {
       if (length > 250 && length < whole.length - 200) continue;
@@ -147,12 +147,14 @@ describe('a failed command in place of the input', () => {
     '{"header": {"revision": 5, "raft_term": 2}}',
     '{"header": {"revision": 5, "raft_term": 2}, "kvs": [{"key": "YQ=="}]}',
     '{"header": {"revision": 5, "raft_term": 2}, "kvs": [{"key": "YQ==", "value": "MQ=="}], "more": true}',
-  ])('needs --yes to prune with %s', async (input) => {
+  ])('needs --allow failed-input to prune with %s', async (input) => {
     await run('rm -rf /failed');
     await fill('/failed', { a: '1', b: '2' });
-    expect(await run('import /failed --prune', input)).toMatchObject(failure('add --yes'));
+    expect(await run('import /failed --prune --yes', input)).toMatchObject(
+      failure('add --allow failed-input'),
+    );
     expect(await read('/failed')).toEqual({ a: '1', b: '2' });
-    await run('import /failed --prune --yes', input);
+    await run('import /failed --prune --allow failed-input', input);
     expect(await read('/failed')).not.toHaveProperty('b');
   });
 });
@@ -313,16 +315,18 @@ it('copies values with a lease, but no lock or service instance', async () => {
   await fill('/jobs', { '0000000000000001': 'x' });
   await run('put /jobs/token t --ttl 1h');
   const lock = await client().lock('/jobs/lock');
-  expect(await run('cp -r /jobs /jobs2')).toMatchObject({
+  expect(await run('cp -r /jobs /jobs2 --allow permanent-copy')).toMatchObject({
     status: 0,
     errors: expect.stringMatching(/omitted 1 file of locks.*\n.*copied 1 file with a lease/),
   });
   expect(await read('/jobs2')).toEqual({ '0000000000000001': 'x', token: 't' });
   expect((await client().get('/jobs2/token')).lease).toBe(0);
   for (const name of ['a', 'a.weight']) await run(`put /service/web/${name} 5 --ttl 1h`);
-  await run('cp -r /service/web /service/copy');
+  await run('cp -r /service/web /service/copy --allow permanent-copy');
   expect(await read('/service/copy')).toEqual({ 'a.weight': '5' });
-  expect((await run(`cp ${lock.path} /jobs2/one`)).errors).toContain('will not expire');
+  expect((await run(`cp ${lock.path} /jobs2/one --allow permanent-copy`)).errors).toContain(
+    'will not expire',
+  );
   await lock.release();
 });
 

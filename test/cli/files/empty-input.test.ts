@@ -38,7 +38,7 @@ describe('doozer set with an empty body', () => {
   it.each(['/port 2', '/port -1', '/new -1', '/other -1'])('rejects "set %s"', async (words) => {
     const { errors, ...result } = await run(`set ${words}`);
     expect(result).toEqual({ status: 2, output: '' });
-    expect(errors).toContain(`doozer put ${words.split(' ')[0]} ''`);
+    expect(errors).toContain('add --allow-empty');
     expect(cluster.revision).toBe(2);
   });
 

@@ -144,7 +144,7 @@ describe('TOML', () => {
 
   it('replaces an array of tables', async () => {
     await run('import /tables --format toml', '[[s]]\na = 1\n[[s]]\na = 2');
-    await run('import /tables --format toml', '[[s]]\na = 3');
+    await run('import /tables --format toml --prune-lists', '[[s]]\na = 3');
     expect(await read('/tables')).toEqual({ 's/0/a': '3' });
   });
 

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { parseEnv } from 'node:util';
 import { parse as parseDotenv } from 'dotenv';
 import * as fc from 'fast-check';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   type FormatName,
   formatOfFile,
@@ -10,7 +10,6 @@ import {
   readDocument,
 } from '../../../src/cli/formats/document.ts';
 import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers.ts';
-import { Admin } from '../../../src/client/admin.ts';
 import { anyText } from '../../support/any-text.ts';
 import { scale } from '../../support/scale.ts';
 import { numbered, useRealNode } from '../real-node.ts';
@@ -179,7 +178,7 @@ describe('doozer export and import', () => {
     });
     const files = await read(`/${format}/a`, 'hex');
     await run(`put /${format}/a/leased x --ttl 1h`);
-    const { errors, output } = await run(`export /${format}/a --format ${format}`);
+    const { errors, output } = await run(`export /${format}/a --format ${format} --allow base64`);
     expect(errors).toContain('omitted 1 file with a lease');
     expect(await run(`import /${format}/b`, output)).toMatchObject({ status: 0 });
     expect(await read(`/${format}/b`, 'hex')).toEqual(files);
@@ -191,7 +190,7 @@ describe('doozer export and import', () => {
     const input = 'same: 1\nchanged: 5\nfile: {x: 6}';
     expect(await run('import /prune', input)).toMatchObject({
       status: 2,
-      errors: expect.stringContaining('--prune'),
+      errors: expect.stringContaining('delete it first'),
     });
     expect((await run('import /prune --prune --dry-run', input)).output).toBe(
       '- /prune/file "3"\n- /prune/changed "2"\n+ /prune/changed "5"\n+ /prune/file/x "6"\n- /prune/old "4"\n',
@@ -210,8 +209,8 @@ describe('doozer export and import', () => {
   it('replaces a list, and keeps the other files', async () => {
     await run('import /list', 'admins: [a, b, c]\nhosts: [{a: 1, b: 2}]\nnone: [1]');
     await run('import /list', 'ids: {0: x}');
-    await run('import /list', 'admins: [a]\nids: {1: y}');
-    await run('import /list', '{"hosts": [{"a": 1}], "none": []}');
+    await run('import /list --prune-lists', 'admins: [a]\nids: {1: y}');
+    await run('import /list --prune-lists', '{"hosts": [{"a": 1}], "none": []}');
     expect(await read('/list')).toEqual({
       'admins/0': 'a',
       'hosts/0/a': '1',
@@ -242,7 +241,7 @@ describe('doozer export and import', () => {
     for (const flags of ['', '--dry-run', '--yes --force'])
       expect(await importList(path, ['admin'], flags)).toMatchObject({
         status: 2,
-        errors: expect.stringMatching(/nothing was written.*--merge.*--prune/),
+        errors: expect.stringMatching(/nothing was written.*--prune-lists.*--merge/),
       });
     expect((await run(`config apply ${path}`, 'users: [admin]')).status).toBe(2);
     expect(await read(path)).toEqual(before);
@@ -254,31 +253,16 @@ describe('doozer export and import', () => {
 
   it('shortens an imported list that has empty items and changed keys', async () => {
     await importList('/shorter', [{}, { old: 1 }, ...Array(150).fill({ old: 2 })]);
-    await importList('/shorter', [{}, { new: 1 }, { new: 2 }]);
-    expect((await importList('/shorter', [{}, { new: 3 }])).status).toBe(0);
+    await importList('/shorter', [{}, { new: 1 }, { new: 2 }], '--prune-lists');
+    expect((await importList('/shorter', [{}, { new: 3 }], '--prune-lists')).status).toBe(0);
     expect(await read('/shorter')).toEqual({ 'users/1/new': '3' });
-  });
-
-  it('reads no history unless a list has surplus items, and then refuses what it lacks', async () => {
-    const spy = vi.spyOn(Admin.prototype, 'history').mockImplementation(async () => ({
-      after: 0,
-      through: await client().revision(),
-      changes: [],
-    }));
-    onTestFinished(() => spy.mockRestore());
-    for (const users of [['a'], ['b', 'c']])
-      expect((await importList('/aged', users)).status).toBe(0);
-    expect(spy).not.toHaveBeenCalled();
-    expect((await importList('/aged', ['b'])).status).toBe(2);
-    expect((await run('config apply /aged --force', 'users: [b]')).status).toBe(0);
-    expect(await read('/aged')).toEqual({ 'users/0': 'b' });
   });
 
   it.each([
     ['/guess', 'a.b=See issue #5', '--format properties'],
-    ['/twice', 'a: {b: 1}\na: {c: 2}', '--force'],
-    ['/shop.yaml', 'a: 1', '--force'],
-    ['/failed', '[]', '--yes'],
+    ['/twice', 'a: {b: 1}\na: {c: 2}', '--allow ambiguous-input'],
+    ['/shop.yaml', 'a: 1', '--allow document-name'],
+    ['/failed', '[]', '--allow failed-input'],
   ])('imports into %s the doubtful %j only with %s', async (path, input, flag) => {
     expect(await run(`import ${path}`, input)).toMatchObject({
       status: 2,
@@ -291,7 +275,7 @@ describe('doozer export and import', () => {
   it('prints .env values that a shell reads, and warns about those that a reader may not', async () => {
     const text = { A: "it's-$ecret", B: `{"name":"O'Brien"}`, C: 'C:\\temp\\', D: "`id`'\n'" };
     await fill('/shell', { ...text, E: Uint8Array.of(0) });
-    const { errors, output } = await run('export /shell --format env');
+    const { errors, output } = await run('export /shell --format env --allow base64');
     const script = `${output}printf '%s|' "$A" "$B" "$C" "$D"`;
     expect(execFileSync('sh', ['-c', script]).toString()).toBe(`${Object.values(text).join('|')}|`);
     expect(parseDotenv(output).C).toBe(text.C);

@@ -7,7 +7,7 @@ describe('doozer quota', () => {
   it('sets, changes, shows and removes a quota', async () => {
     expect(await run('quota')).toEqual({ status: 0, output: '', errors: 'doozer: no quotas\n' });
     await fill('/shop', { a: '1', b: '2' });
-    expect(await run('quota /shop/ --files 2 --bytes 1MiB')).toEqual({
+    expect(await run('quota /shop --files 2 --bytes 1MiB')).toEqual({
       status: 0,
       output:
         'FILES  MAX-FILES  SIZE   MAX-SIZE  USED   PATH\n2      2          816 B  1.0 MiB   100 %  /shop\n',

@@ -99,7 +99,7 @@ describe('the list', () => {
 
   it('does not take an option for the message', async () => {
     expect((await run(`import ${dir} -m --dry-run`, '{"a": 1}')).errors).toContain(
-      'looks like an option',
+      '-m needs a value',
     );
     expect(await read(dir)).toEqual({});
   });

@@ -287,7 +287,9 @@ export class Scenario {
     const story = this.#describe(notices);
     expect([this.bodies, skipped.sort()], story).toEqual([expected, expectedSkips.sort()]);
     if (!usesWeb) {
-      expect(/anyway.*--force/.test(notices), story).toBe(skipped.length > 0);
+      expect(/anyway.*(--force|--allow later-writes)/.test(notices), story).toBe(
+        skipped.length > 0,
+      );
       if (skipped.length > 0) expect(notices, story).not.toContain('doozer: undone');
     }
     return notices;

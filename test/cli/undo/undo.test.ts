@@ -304,7 +304,7 @@ describe('changes', () => {
     await fill(dir, { a: '2' });
     expect(await run(hint)).toMatchObject({
       status: 1,
-      errors: expect.stringContaining('--force'),
+      errors: expect.stringContaining('--allow later-writes'),
     });
   });
 });
@@ -349,7 +349,7 @@ describe('mistakes', () => {
 
   it.each([
     ['temporary', ['put DIR/temporary x', 'rm DIR/temporary'], 0, 'does not restore 1 file'],
-    ['recreated', ['rm DIR/a', 'put DIR/a 2'], 1, '--deleted --force'],
+    ['recreated', ['rm DIR/a', 'put DIR/a 2'], 1, '--deleted --allow later-writes'],
   ])(
     'with --deleted, a %s file (%j) gives status %i and an explanation',
     async (_, lines, status, warning) => {
@@ -467,6 +467,7 @@ it.each([
   ['undo /a --yes', 'needs --to or --change'],
   ['undo /a --force', 'needs --to or --change'],
   ['undo --last --force', 'name the change with --change'],
+  ['undo --last --allow later-writes', 'name the change with --change'],
   ['undo --last --to 1h', 'either --last or --to'],
   ['undo /a --to 1 --change 2', 'either --to or --change'],
   ['undo /a --to soon', 'expected a revision or a valid time'],
