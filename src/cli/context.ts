@@ -34,7 +34,6 @@ type Caller = {
 /** The options that mean the same in every command that has them. */
 type SharedOptions = ClusterOptions & {
   readonly json?: boolean;
-  readonly force?: boolean;
   readonly revision?: number;
   readonly timeout?: number;
   readonly length?: number;
@@ -61,7 +60,6 @@ export async function runAction<Options>(
     ...readInsistence(command),
     terminal,
     isJson,
-    isForced: options.force === true,
     print: (plain, value) => terminal.write(isJson ? jsonLine(value) : plain),
     printNotice: (what) => {
       const isLine = typeof what === 'string';

@@ -43,8 +43,6 @@ export type CommandContext<Options = unknown> = Insistence & {
   /** `--length` and `--grace`, or `null` if not given. */
   readonly leaseLengthMs: number | null;
   readonly graceMs: number | null;
-  /** True if `--force` was given. */
-  readonly isForced: boolean;
   /** True if `--json` was given. */
   readonly isJson: boolean;
   /** Prints `plain` unchanged or, with --json, `value` on one line. Throws like `Terminal.write`. */

@@ -37,7 +37,7 @@ async function expectRefusal(line: string, text: string, input?) {
 describe('a document that a program rejects', () => {
   const rejection = '1 of 1 program rejects it';
 
-  it('needs --force in every command that writes one', async () => {
+  it('needs an option in every command that writes one', async () => {
     const path = '/checked/shop.yaml';
     const invalid = await client().set(path, 'port: x');
     await client().set(path, 'port: 1');
@@ -55,7 +55,8 @@ describe('a document that a program rejects', () => {
       [`del ${path} -1`, ''],
     ]) {
       await expectRefusal(line, rejection, input);
-      expect((await run(`${line} --force`, input)).status).toBe(0);
+      const option = line.startsWith('rm') ? '--allow rejected' : '--force';
+      expect((await run(`${line} ${option}`, input)).status).toBe(0);
       expect(await readText(path)).not.toBe('port: 1');
       expect(await run(`put ${path}`, 'port: 1')).toMatchObject({ status: 0, errors: '' });
     }

@@ -7,7 +7,7 @@ import { readInput } from '../files/import-input.ts';
 import type { ImportOptions } from '../files/import-options.ts';
 import {
   describeChange,
-  describeForeignItems,
+  describeSurplusFiles,
   type ImportChange,
   planImport,
   toStep,
@@ -56,22 +56,18 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
     throw new CliError(
       `Error: this would make ${path} a directory; nothing was written. To store one document under that name, use "doozer config apply"; for a directory, add ${optionFor('document-name')}`,
     );
-  const { changes, foreignItems } = await planImport(client, path, contents, {
+  const { changes, deletedPaths } = await planImport(client, path, contents, {
     isDryRun,
-    deletes: prunes ? 'all' : options.merge ? 'none' : prunesLists ? 'surplus' : 'items',
+    deletes: prunes ? 'all' : options.merge ? 'none' : 'surplus',
   });
-  if (foreignItems.length > 0)
+  if (deletedPaths.length > 0 && !prunes && !prunesLists)
     throw new CliError(
-      `Error: ${describeForeignItems(foreignItems)}; nothing was written. To delete them, add ${optionFor('surplus-files')}; to delete nothing, add --merge`,
+      `Error: ${describeSurplusFiles(deletedPaths)}; nothing was written. To delete them, add ${optionFor('surplus-files')}; to delete nothing, add --merge`,
     );
   const steps = changes.map(toStep);
   const pathsOf = (word: string): string[] =>
     changes.filter((change) => describeChange(change) === word).map((change) => change.path);
-  const [addedPaths, overwrittenPaths, deletedPaths] = [
-    pathsOf('added'),
-    pathsOf('changed'),
-    pathsOf('deleted'),
-  ];
+  const [addedPaths, overwrittenPaths] = [pathsOf('added'), pathsOf('changed')];
   const kept = contents.files.size - addedPaths.length;
   const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
   const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);

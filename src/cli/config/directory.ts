@@ -11,7 +11,7 @@ import {
 } from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
 import {
-  describeForeignItems,
+  describeSurplusFiles,
   type ImportChange,
   planImport,
   toStep,
@@ -284,11 +284,13 @@ export function applyToDirectory(
     throw new CliError(`Error: the input ${contents.likelyMistake}; nothing was written`);
   return makeChange(context, directory, async () => {
     const client = await context.connect();
-    const deletes = context.lifts('surplus-files') ? 'surplus' : 'items';
-    const plan = await planImport(client, directory, contents, { isDryRun: true, deletes });
-    if (plan.foreignItems.length > 0)
+    const plan = await planImport(client, directory, contents, {
+      isDryRun: true,
+      deletes: 'surplus',
+    });
+    if (plan.deletedPaths.length > 0 && !context.lifts('surplus-files'))
       throw new CliError(
-        `Error: ${describeForeignItems(plan.foreignItems)}; nothing was written. To delete them, add ${context.optionFor('surplus-files')}; to keep them, use "doozer import --merge"`,
+        `Error: ${describeSurplusFiles(plan.deletedPaths)}; nothing was written. To delete them, add ${context.optionFor('surplus-files')}; to keep them, use "doozer import --merge"`,
       );
     return toConfigChange(context, directory, plan.changes);
   });

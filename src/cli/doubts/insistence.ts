@@ -48,9 +48,7 @@ export function listDoubts(command: string): CommandDoubt[] {
 export function addInsistingOptions(program: Command): void {
   for (const command of listCommands(program)) {
     const own = listDoubts(toTableName(command));
-    const hasForce = command.options.some(({ long }) => long === '--force');
     for (const [flags, lifted] of Map.groupBy(own, (doubt) => doubt.flags)) {
-      if (hasForce && flags === '--force') continue;
       const conditions = lifted.map(({ when }) => when).join(', or if ');
       command.addOption(
         flags === allowFlags
@@ -59,7 +57,7 @@ export function addInsistingOptions(program: Command): void {
       );
     }
     const forced = own.filter(({ isLiftedByForce }) => isLiftedByForce);
-    if (!hasForce && forced.some(({ flags }) => flags !== '--force'))
+    if (forced.some(({ flags }) => flags !== '--force'))
       command.option('--force', `the same as ${forced.map(({ advice }) => advice).join(' ')}`);
   }
 }

@@ -27,7 +27,7 @@ const ofFiles = {
   'failed-input': { when: 'the input looks like the output of a failed or mistaken command', commands: ['import'] },
   'ambiguous-input': { when: 'the input may be misread', forced: ['import', 'config apply'] },
   'document-name': { when: 'the new directory has the name of a document', forced: ['import'] },
-  'surplus-files': { when: 'a list lacks stored files that may not be its items, which are then deleted', option: '--prune-lists', help: 'delete every file inside a list that the input lacks, and no other', forced: ['config apply'], commands: ['import'] },
+  'surplus-files': { when: 'a list lacks files of its directory, which are then deleted', option: '--prune-lists', help: 'delete every file inside a list that the input lacks, and no other', forced: ['config apply'], commands: ['import'] },
   'undo-plan': { when: 'you have not confirmed the plan', ...yes, commands: ['undo'] },
   'later-writes': { when: 'files were changed again later, which is then discarded', forced: ['undo'] },
   'last-copy': { when: 'the plan may delete the only copy of a moved file', forced: ['undo'] },

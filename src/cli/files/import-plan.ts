@@ -30,20 +30,16 @@ export const toStep = ({ body, path, existingRevision }: ImportChange): FileChan
 type ImportPlan = {
   /** In the order in which to apply them. */
   readonly changes: readonly ImportChange[];
-  /** The files in lists that the input lacks, and that may not be items. The plan is incomplete if there are any. */
-  readonly foreignItems: readonly string[];
+  readonly deletedPaths: readonly string[];
 };
 
 type ImportOptions = {
   readonly isDryRun: boolean;
-  /**
-   * Which files that the input lacks are deleted: all, none, the `surplus` ones below the input's lists, or
-   * those of them that are clearly `items`.
-   */
-  readonly deletes: 'all' | 'none' | 'surplus' | 'items';
+  /** Which files that the input lacks are deleted: all, none, or the `surplus` ones inside the input's lists. */
+  readonly deletes: 'all' | 'none' | 'surplus';
 };
 
-export const describeForeignItems = (paths: readonly string[]): string =>
+export const describeSurplusFiles = (paths: readonly string[]): string =>
   `a list in the input omits ${formatNames(paths)}, and a directory does not record whether they are its former items or other data`;
 
 /** The heap that applying a planned change takes, as measured on Node 26. */
@@ -79,7 +75,7 @@ export async function planImport(
     };
     if (body === null) {
       others.add(path);
-      if (lease === 0 && (deletes === 'all' || (deletes !== 'none' && isInList(path))))
+      if (lease === 0 && (deletes === 'all' || (deletes === 'surplus' && isInList(path))))
         deletions.set(path, change);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
     else writes.set(path, change);
@@ -98,6 +94,6 @@ export async function planImport(
     [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
   return {
     changes: [...deleted(true), ...writes.values(), ...deleted(false)],
-    foreignItems: deletes === 'items' ? [...deletions.keys()] : [],
+    deletedPaths: [...deletions.keys()],
   };
 }
