@@ -103,6 +103,16 @@ const remedies: readonly Remedy[] = [
       return command?.[1]?.endsWith(site.store) === true && run(site, command[1]);
     },
   ],
+  [
+    /list the last writes: `(doozerd read [^`]+)`.* dismiss this alarm, [^`]*`(rm [^`]+)`/g,
+    async (site, [, read = '', dismiss = ''], { at }) => {
+      const host = site.findByAddress(at ?? '');
+      if (!isUp(host)) return false;
+      await host.run(read);
+      await host.run(dismiss);
+      return true;
+    },
+  ],
   [/^`(doozer promote [\d.:]+)`/g, (site, [, command]) => run(site, command)],
   [
     /^restart the node with the current --backup/g,
