@@ -1,5 +1,5 @@
 // Implements `Namespace.config`.
-import { limits } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
 import { checkInteger } from '../arguments/arguments.ts';
 import { callRules, captureOptions, configChangesRules } from '../arguments/options.ts';
@@ -70,7 +70,10 @@ export type ConfigOptions = WaitOptions & {
    * By default these are process warnings.
    */
   readonly onError?: (error: Error) => void;
-  /** If no majority responds within a second, starts from the connected node's copy, which may be old. */
+  /**
+   * If no majority responds within a second, starts from the connected node's copy, which may be old. For an
+   * account, this works only in the first 10 s of an outage, so use `cacheFile` too.
+   */
   readonly local?: boolean;
   /**
    * A local file in which to keep the last valid configuration, readable only by this user. The program
@@ -155,10 +158,16 @@ export async function openConfig<Value>(
   const starting = new AbortController();
   forwardAbort(starting, closing.signal);
   void feed.follow();
-  startFallbacks(parts, options, cache, starting.signal);
+  const explainWait = startFallbacks(parts, options, cache, starting.signal);
   const isStarted = await live.waitUntil(() => live.current !== null && live.settled !== null);
   starting.abort();
-  if (!isStarted) throw live.failure ?? toEndError(path, closing.signal);
+  if (!isStarted) {
+    const reason: unknown = closing.signal.reason;
+    const isTimeout = reason instanceof ClusterError && reason.code === 'ERR_TIMEOUT';
+    if (live.failure === null && isTimeout && live.latest?.origin !== 'cluster')
+      throw new ClusterError('ERR_TIMEOUT', `${reason.message}. ${explainWait()}`);
+    throw live.failure ?? toEndError(path, closing.signal);
+  }
   if (live.settled?.origin !== 'cluster') {
     const origin = live.settled?.origin === 'cache' ? cacheFile : "one node's copy";
     warnEachTime(
@@ -171,13 +180,16 @@ export async function openConfig<Value>(
   return new OpenConfig(parts);
 }
 
-/** Offers the other sources of a first value in turn, until `signal` is aborted. */
+/**
+ * Offers the other sources of a first value in turn, until `signal` is aborted. Returns a function that says why
+ * there is no value yet, and what would help.
+ */
 function startFallbacks<Value>(
   { deps: { clock }, feed, live, path }: ConfigParts<Value>,
   { local, timeoutMs = Number.POSITIVE_INFINITY }: ConfigOptions,
   cache: ConfigCache | null,
   signal: AbortSignal,
-): void {
+): () => string {
   const after = (delayMs: number, task: () => unknown): void => {
     void pause(clock, delayMs, signal).then(() => signal.aborted || task());
   };
@@ -185,8 +197,21 @@ function startFallbacks<Value>(
     if (snapshot !== null && !signal.aborted && (live.latest?.origin ?? 'cache') === 'cache')
       live.accept(snapshot);
   };
+  const localAfterMs = Math.min(limits.configLocalAfterMs, timeoutMs / 3);
+  let refusal: ClusterError | null = null;
+  after(localAfterMs, async () => {
+    if (live.latest === null) refusal = await feed.findLocalRefusal(localAfterMs, signal);
+  });
+  const explainWait = (): string => {
+    const options = local === true || refusal !== null ? 'cacheFile' : 'local or cacheFile';
+    const advice =
+      cache === null
+        ? `To start during an outage, pass ${options}`
+        : `The cache file ${cache.file} has no usable value`;
+    return refusal === null ? advice : `A local read fails too: ${refusal.message}. ${advice}`;
+  };
   if (local === true) {
-    after(Math.min(limits.configLocalAfterMs, timeoutMs / 3), () => {
+    after(localAfterMs, () => {
       // The node's copy must not undo a change that this program has already used.
       const atLeast = findRevision(cache?.snapshot?.files ?? []);
       // The watch reports a lasting error.
@@ -198,9 +223,10 @@ function startFallbacks<Value>(
   after(limits.configWaitWarningMs, () => {
     if (live.latest?.origin === 'cluster') return;
     warnEachTime(
-      `config("${path}") is waiting for the cluster. To start during an outage, pass local or cacheFile; to fail, pass timeoutMs`,
+      `config("${path}") is waiting for the cluster. ${explainWait()}; to fail, pass timeoutMs`,
     );
   });
+  return explainWait;
 }
 
 class OpenConfig<Value> {

@@ -71,6 +71,15 @@ export class ConfigFeed<Value> {
     }
   }
 
+  /** Returns the error with which the nodes refuse even a local read, or `null`. */
+  async findLocalRefusal(timeoutMs: number, signal: AbortSignal): Promise<ClusterError | null> {
+    const { client, path } = this.#deps;
+    const error: unknown = await client
+      .stat(path.replace(/(?<=.)\/$/, ''), { local: true, signal, timeoutMs })
+      .catch((cause: unknown) => cause);
+    return error instanceof ClusterError && error.code === 'ERR_NO_LEADER' ? error : null;
+  }
+
   /**
    * Resolves once the configuration has validated every change up to `revision`.
    *

@@ -1,8 +1,10 @@
 // How `config` starts during trouble, and what it says about its revision.
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
@@ -167,4 +169,29 @@ test('without a majority, a program starts from its node, and is current again a
   await nodes.start('1', { listen: second.address, attach: [first.address] });
   await until(() => config.status.isCurrent && running.status.isCurrent);
   expect(config.value).toBe(value);
+});
+
+test('an account that a node can no longer verify gets that reason, and advice to use cacheFile @slow', async () => {
+  const secrets = { rw: 'operator-secret-1', ro: '' };
+  const cluster = new TestNodes();
+  onTestFinished(() => cluster.end());
+  const [first, second] = await cluster.voters(2, { secrets });
+  const terminal = new FakeTerminal('', {
+    DOOZER_URI: `doozer:?ca=${first.address}&sk=${secrets.rw}`,
+  });
+  await doozer(['access', 'add', 'shop', '--read', '/**'], terminal);
+  const options = { addresses: [first.address], onlyThese: true, secret: terminal.output.trim() };
+  const early = await cluster.clientWith(options);
+  await second.stop();
+  await until(() => early.stat('/', { local: true, timeoutMs: 500 }).then(() => false, Boolean));
+
+  const late = await cluster.clientWith({ ...options, background: true });
+  for (const own of [early, late]) {
+    await withEnoughTime(1500, (timeoutMs) =>
+      expect(own.config('/shop.json', schema, { local: true, timeoutMs })).rejects.toMatchObject({
+        code: 'ERR_TIMEOUT',
+        message: expect.stringMatching(/cannot verify that the secret .* pass cacheFile$/),
+      }),
+    );
+  }
 });
