@@ -30,8 +30,16 @@ export const configLimits = {
   /** How long a survey waits for the programs: by default, and at most. A later one counts as silent. */
   configSurveyMs: 5000,
   configSurveyMsMax: 120_000,
-  /** The surveys that a node runs at once for its clients. A further one waits for its client's retry. */
+  /**
+   * The brief check of a write that is no document: how long it waits for the programs, for the other nodes, and
+   * in all. The write then goes ahead, unless a program has rejected it.
+   */
+  configBriefWaitMs: 180,
+  configBriefSurveyMs: 250,
+  configBriefCheckMs: 300,
+  /** The surveys that a node runs at once for its clients, and with brief ones. A further one waits for its client's retry. */
   configSurveysMax: 32,
+  configBriefSurveysMax: 64,
   /** A node's records of the process behind each lease. A small node has less. Further locks show only an address. */
   leaseHolderBytesMax: 8 * mib,
   /** The programs that one node probes in a survey, and the size of the result. The rest is reported as not checked. */

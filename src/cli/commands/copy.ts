@@ -4,7 +4,7 @@ import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/write-check.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
   directoryPrefix,
@@ -100,7 +100,6 @@ async function transfer(
       ...(isMove ? sourcePaths.map((path) => ({ path, origin: null })) : []),
     ],
     async ({ origin }) => (origin === null ? null : ((await client.get(origin))?.body ?? null)),
-    { checksOthers: false },
   );
   const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0

@@ -13,7 +13,7 @@ import { compareDocuments, formatDifferences } from '../../core/documents/index.
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/write-check.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';

@@ -1,6 +1,6 @@
 import { formatOfDocument } from '../../core/documents/index.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/write-check.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { readInput } from '../files/import-input.ts';

@@ -3,7 +3,7 @@ import { utf8 } from '../../base/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/write-check.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { Action, CommandContext } from '../subcommand.ts';

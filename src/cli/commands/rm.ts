@@ -1,8 +1,8 @@
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkDeletion } from '../config/write-check.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
-import { listFiles, rejectClusterPath } from '../files/listing.ts';
+import { directoryPrefix, listFiles, rejectClusterPath } from '../files/listing.ts';
 import { describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
@@ -26,10 +26,7 @@ export const rm: Action<RmOptions> = async (context, given) => {
   // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
   const options = context.options.force ? { prompt: null } : {};
   const guards = isRecursive ? given.map((text) => new DeletionGuard(context, text, options)) : [];
-  if (!isRecursive) {
-    const deletions = paths.map((path) => ({ path }));
-    await checkWithPrograms(context, deletions, () => null);
-  }
+  await checkDeletion(context, paths, isRecursive ? paths.map(directoryPrefix) : []);
   let worst: number = status.done;
   let hasDeleted = false;
   for (const [index, path] of paths.entries()) {

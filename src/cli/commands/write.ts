@@ -5,7 +5,7 @@ import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseRevisionArgument } from '../arguments/numbers.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkDeletion, checkWithPrograms } from '../config/write-check.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
@@ -93,7 +93,7 @@ export const del: Action<DelOptions> = async (context, [path = '', rev = null]) 
   checkPathArgument(path);
   const client = await context.connect();
   await warnIfEtcdKey(context, path);
-  await checkWithPrograms(context, [{ path }], () => null);
+  await checkDeletion(context, [path], []);
   await client.delete(path, guard);
   return status.done;
 };

@@ -64,7 +64,8 @@ export async function makeChange(
   const waitMs = getWaitMs(context);
   const overridesPrograms = context.lifts('rejected') && context.lifts('silent');
   const isOfferMoot = overridesPrograms && !context.options.dryRun && getProgramsMin(context) === 0;
-  const offerMs = isOfferMoot ? Math.min(waitMs, forcedOfferMs) : waitMs;
+  // A brief offer would skip a slow node, and with it the objections of its programs.
+  const offerMs = isOfferMoot ? forcedOfferMs : Math.max(waitMs, limits.configBriefWaitMs + 1);
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
     const change = await plan();
     const { files, write } = change;

@@ -1,14 +1,7 @@
 // Checks a change with the programs that follow its files, before and after it is written.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  ClusterError,
-  formatCount,
-  limits,
-  suggestName,
-  TransactionSplitter,
-} from '../../base/index.ts';
-import { formatOfDocument } from '../../core/documents/index.ts';
+import { ClusterError, formatCount, limits, suggestName } from '../../base/index.ts';
 import { baseName, type Path, parentPath } from '../../core/paths/index.ts';
 import {
   type ConfigProgram,
@@ -16,10 +9,10 @@ import {
   type ConfigSurvey,
   findObjection,
   formatPrograms,
+  isBriefQuery,
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
 import { parseOptionalDuration } from '../arguments/durations.ts';
-import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ConfigContext } from './options.ts';
 
@@ -132,13 +125,14 @@ export function formatShare({
 const surveyMarginMs = 3500;
 
 /** Returns the programs that a query concerns, or none if it fails. */
-async function listPrograms(
+export async function listPrograms(
   context: CommandContext,
   query: ConfigQuery,
 ): Promise<readonly ConfigProgram[]> {
   const { admin } = await context.connect();
+  const timeoutMs = isBriefQuery(query) ? limits.configBriefCheckMs : query.waitMs + surveyMarginMs;
   try {
-    return (await admin.surveyConfig(query, { timeoutMs: query.waitMs + surveyMarginMs })).programs;
+    return (await admin.surveyConfig(query, { timeoutMs })).programs;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     return [];
@@ -172,48 +166,4 @@ export async function suggestFollowedPath(
   if (stem !== toStem(path) && (await (await context.connect()).stat(path)) !== null) return null;
   const followers = formatPrograms(siblings.filter((one) => one.path === near));
   return `did you mean ${near}? It is followed by ${followers}`;
-}
-
-type OfferedFile = ConfigQuery['files'][number];
-
-/**
- * Offers a change to the programs that follow its documents. With `checksOthers`, it also offers the other files,
- * if they fit into one offer, since those of a directory are valid only together.
- *
- * @throws CliError if a program rejects the change, unless it is forced.
- */
-export async function checkWithPrograms<File extends { readonly path: string }>(
-  context: CommandContext,
-  files: readonly File[],
-  readBody: (file: File) => Promise<OfferedFile['body']> | OfferedFile['body'],
-  {
-    remedy = `add ${context.optionFor('rejected')}`,
-    checksOthers = context.terminal.isOutputTty === true,
-  } = {},
-): Promise<void> {
-  if (context.lifts('rejected')) return;
-  const isWhole = checksOthers && files.length <= limits.transactionOperationsMax;
-  const offer = async (offered: readonly OfferedFile[]): Promise<void> => {
-    if (offered.length === 0) return;
-    const { floor: revision } = await context.connect();
-    const query = { files: offered, isOffer: true, revision, waitMs: limits.configSurveyMs };
-    const result = { programs: await listPrograms(context, query), unchecked: [] };
-    if (!hasRejection(result)) return;
-    throw new CliError(
-      `not written: ${findObjection(result)}${formatFindings(result)}\nTo write it anyway, ${remedy}`,
-      status.not,
-    );
-  };
-  const splitter = new TransactionSplitter<OfferedFile>();
-  const others: OfferedFile[] = [];
-  for (const file of files) {
-    const isDocument = formatOfDocument(file.path) !== null;
-    if (!isDocument && !isWhole) continue;
-    const offered = { path: file.path, body: await readBody(file) };
-    const share = { operationCount: 1, bytes: file.path.length + (offered.body?.length ?? 0) };
-    if (isDocument) await offer(splitter.add(offered, share));
-    else others.push(offered);
-  }
-  await offer(splitter.takeBatch());
-  await offer(others);
 }

@@ -3,6 +3,7 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
+import { checkDeletion } from '../config/write-check.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import { formatNames } from '../output/name-list.ts';
@@ -31,6 +32,7 @@ export async function deleteTree(
   const path = parsePathArgument(given);
   rejectClusterPath(path);
   const deletionGuard = new DeletionGuard(context, given, { needsConfirmation: true });
+  await checkDeletion(context, [path], [directoryPrefix(path)]);
   if (deletionGuard.isConfirmed) {
     return (await deleteWithoutListing(context, path, guard)) ?? reportNoFiles(context, path);
   }
@@ -125,6 +127,7 @@ export async function deletePrefix(context: CommandContext, given: string): Prom
   const prefix = parsePrefixArgument(given);
   rejectClusterPath(prefix);
   const guard = new DeletionGuard(context, given, { isPrefix: true });
+  await checkDeletion(context, [], [prefix]);
   const client = await context.connect();
   const listed = await collectFiles(context.terminal, walkPrefixResuming(client, prefix));
   return deleteFiles(context, listed, guard, { path: prefix, isPrefix: true });

@@ -4,7 +4,7 @@ import { formatChangeReference, isChangeId, must, undoActions } from '../../base
 import { describeGaps } from '../../core/undo/index.ts';
 import { askYesOrNo } from '../ask.ts';
 import { beginChange } from '../begin-change.ts';
-import { checkWithPrograms } from '../config/programs.ts';
+import { checkWithPrograms } from '../config/write-check.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -60,7 +60,7 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
       context,
       plan.changes,
       ({ past }) => past && plan.bodies.read(past.body),
-      { checksOthers: true },
+      { isPatient: true },
     );
     await checkKubernetesPlan(context, plan, revision);
     if (options.dryRun) {

@@ -30,6 +30,13 @@ export type ConfigQuery = {
   readonly isForLeases?: boolean | undefined;
 };
 
+/**
+ * Returns true if a node responds to the query within `limits.configBriefSurveyMs`, with the results that have
+ * arrived by then. That is an offer with a short wait, or a list of the programs that waits for none.
+ */
+export const isBriefQuery = ({ isForLeases, isOffer, waitMs }: ConfigQuery): boolean =>
+  !isForLeases && waitMs <= (isOffer ? limits.configBriefWaitMs : 0);
+
 /** A setting that a program's schema does not declare, and the declared one that it may be a misspelling of. */
 export type UnreadSetting = { readonly setting: string; readonly similar: string | null };
 

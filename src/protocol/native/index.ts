@@ -13,7 +13,7 @@ export type {
   ConfigVerdict,
   UnreadSetting,
 } from './config.ts';
-export { measureUnread, sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
+export { isBriefQuery, measureUnread, sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
 export {
   describeHolders,
   describeUnread,

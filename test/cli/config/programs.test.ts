@@ -337,3 +337,13 @@ test('a node that cannot be asked is named, and the status says that the result 
   );
   expect(status).toBe(3);
 });
+
+test('a stopped node does not hide a rejection from the brief check @slow', async () => {
+  await operator.set('/brief/workers', '4');
+  await follow('/brief', workers, { node: 1 });
+  await daemons[2].stop();
+  await eventually(async () => {
+    await operator.set('/brief/workers', '4');
+    expect((await run('put /brief/workers four')).errors).toContain('1 of 1 program rejects it');
+  });
+});

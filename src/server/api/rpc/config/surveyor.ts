@@ -7,6 +7,7 @@ import {
   type ConfigProgram,
   type ConfigQuery,
   type ConfigSurvey,
+  isBriefQuery,
   sizeOfConfigFiles,
   sizeOfConfigProgram,
 } from '../../../../protocol/native/index.ts';
@@ -32,6 +33,8 @@ type SurveyorDeps = {
 const hopMs = 500;
 /** Includes connecting. A list of locks is most needed in an outage, and is useful without the names. */
 const leaseHopMs = 150;
+/** In a brief survey, each level of replicas has this much less time than the one before it. */
+const briefHopMs = 20;
 
 const missingReplica =
   'this replica is not connected; "doozer status" shows how to dismiss it if it is gone';
@@ -73,7 +76,8 @@ export class ConfigSurveyor {
       return this.#merge(
         await this.#surveyBranch(query, Math.min(hopsLeft, limits.configSurveyHopsMax)),
       );
-    if (this.#openCount >= limits.configSurveysMax)
+    const openMax = isBriefQuery(query) ? limits.configBriefSurveysMax : limits.configSurveysMax;
+    if (this.#openCount >= openMax)
       throw new ClusterError(
         'ERR_OVERLOADED',
         'Too many configurations are being checked; try again',
@@ -136,11 +140,12 @@ export class ConfigSurveyor {
     if (surveyNode === undefined) return skip(address, 'this node cannot connect to others');
     try {
       const response = surveyNode(address, query, hopsLeft, query.waitMs + (hopsLeft + 1) * hopMs);
-      if (!query.isForLeases) return await response;
+      if (!query.isForLeases && !isBriefQuery(query)) return await response;
+      const patienceMs = query.isForLeases
+        ? (hopsLeft + 1) * leaseHopMs * node.timeoutScale
+        : limits.configBriefSurveyMs - (limits.configSurveyHopsMax - hopsLeft) * briefHopMs;
       return await new Promise((resolve, reject) => {
-        const timer = clock.after((hopsLeft + 1) * leaseHopMs * node.timeoutScale, () =>
-          resolve(skip(address, 'it does not respond')),
-        );
+        const timer = clock.after(patienceMs, () => resolve(skip(address, 'it does not respond')));
         response.finally(() => timer.cancel()).then(resolve, reject);
       });
     } catch (error) {

@@ -1,0 +1,84 @@
+// How the commands other than `doozer config` check a script's change with the running programs.
+import { expect, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
+import { eventually, until } from '../../support/until.ts';
+import { useRealNode } from '../real-node.ts';
+
+const { client, fill, read, run } = useRealNode();
+
+const shop = z.object({ port: z.number() });
+const many = Object.fromEntries(Array.from({ length: 130 }, (_, i) => [`many/${i}`, 'x']));
+let count = 0;
+
+/** Stores the files below a new root, and starts a program. */
+async function follow(files: Record<string, string>, name: string, schema = shop) {
+  const root = `/root${count++}`;
+  await fill(root, files);
+  const config = await client().config(`${root}/${name}`, schema, { onError: () => {} });
+  onTestFinished(config.close);
+  await until(async () => (await run(`config status ${root} --json`)).output !== '');
+  return root;
+}
+
+/** A brief check may miss a program on a slow machine, so this tries again. */
+const expectRejection = (files, name: string, line: string, input = '') =>
+  eventually(async () => {
+    const root = await follow(files, name);
+    const command = line.replaceAll('ROOT', root);
+    const { errors, status } = await run(command, input);
+    expect([status, errors]).toEqual([1, expect.stringContaining('1 of 1 program rejects it')]);
+    expect(await read(root)).toEqual(files);
+    const [, option] = /anyway, add (.*)/.exec(errors);
+    expect((await run(`${command} ${option}`, input)).status).toBe(0);
+    expect(await read(root)).not.toEqual(files);
+  });
+
+test.each([
+  ['put ROOT/shop/port eighty'],
+  ['import ROOT/shop', 'port: eighty'],
+  ['cp ROOT/word ROOT/shop/port'],
+  ['rm -f ROOT/shop/port'],
+  ['rm -rf ROOT/shop'],
+])('a followed directory rejects: %s', (line, input) =>
+  expectRejection({ 'shop/port': '80', word: 'eighty' }, 'shop', line, input),
+);
+
+test.each([
+  'rm -f ROOT/shop.yaml',
+  'rm -r ROOT/other ROOT/shop.yaml',
+  'rm -rf ROOT',
+  'del --recursive ROOT --yes',
+  'del --prefix ROOT/sh',
+])('a followed document rejects: %s', (line) =>
+  expectRejection({ 'shop.yaml': 'port: 80', other: '' }, 'shop.yaml', line),
+);
+
+test.each([
+  ['shop.yaml', { 'shop.yaml': 'port: 80' }],
+  ['shop', { 'shop/port': '80' }],
+])('the deletion of a large tree is checked with the programs of %s @slow', (name, files) =>
+  expectRejection({ ...many, ...files }, name, 'rm -rf ROOT'),
+);
+
+test('a large import is checked where it changes a followed directory @slow', () => {
+  const input = { shop: { port: 'eighty' }, many: Object.keys(many) };
+  return expectRejection({ 'shop/port': '80' }, 'shop', 'import ROOT', JSON.stringify(input));
+});
+
+test('a valid change, a neighbour and a missing document need no option', async () => {
+  const root = await follow({ 'shop.yaml': 'port: 80', 'shop.yaml.old': '' }, 'shop.yaml');
+  const quiet = { status: 0, errors: '' };
+  expect(await run(`put ${root}/shop.yaml -`, 'port: 81')).toMatchObject(quiet);
+  expect((await run(`del --prefix ${root}/shop.yaml.`)).status).toBe(0);
+  await client().delete(`${root}/shop.yaml`);
+  expect(await run(`rm -f ${root}/shop.yaml`)).toMatchObject(quiet);
+});
+
+test('a silent program causes a warning, and stops no write', () =>
+  eventually(async () => {
+    const hanging = shop.refine(({ port }) => port === 80 || new Promise(() => {}));
+    const root = await follow({ 'shop/port': '80' }, 'shop', hanging);
+    const { errors, status } = await run(`put ${root}/shop/port 81`);
+    expect([status, errors]).toEqual([0, expect.stringContaining('did not respond in time')]);
+    expect(await read(root)).toEqual({ 'shop/port': '81' });
+  }));
