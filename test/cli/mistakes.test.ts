@@ -93,31 +93,22 @@ describe('a document that a program rejects', () => {
     expect(await readText('/edited.yaml')).toBe('port: 2');
   });
 
-  it('costs other files no request, except on a terminal', async () => {
-    await client().set('/plain/port', '1');
-    await follow('/plain');
-    const onTerminal = Object.assign(terminal(), { isOutputTty: true });
-    await expectRefusal('put /plain/port x', rejection, onTerminal);
+  it('costs other files one brief request', async () => {
     const spy = vi.spyOn(Admin.prototype, 'surveyConfig');
     onTestFinished(() => spy.mockRestore());
-    for (const line of [
-      'put /plain/port 2',
-      'import /plain',
-
-      'rm /plain/port',
-    ])
-      expect((await run(line, 'port: 3')).status, line).toBe(0);
-    expect(spy).not.toHaveBeenCalled();
+    const lines = ['put /plain/host a', 'import /plain', 'rm /plain/port', 'rm -rf /plain'];
+    for (const line of lines) expect((await run(line, 'port: 3')).status, line).toBe(0);
+    expect(spy.mock.calls.map(([, { timeoutMs }]) => timeoutMs)).toEqual(lines.map(() => 300));
   });
 });
 
 describe('a near miss in config', () => {
-  it('of a declared setting needs --force, unlike an unrelated setting', async () => {
+  it('of a declared setting needs --new, unlike an unrelated setting', async () => {
     await client().set('/near/a.yaml', 'port: 1\n');
     await follow('/near/a.yaml');
     await expectRefusal('config set /near/a.yaml prot 6432', 'did you mean port?');
     await expectRefusal('config apply /near/a.yaml', 'did you mean port?', 'port: 1\nprot: 2');
-    for (const words of ['colour red', 'prot 6432 --force', 'port 2'])
+    for (const words of ['colour red', 'prot 6432 --new', 'port 2'])
       expect((await run(`config set /near/a.yaml ${words}`)).status, words).toBe(0);
     expect(await readText('/near/a.yaml')).toBe('port: 2\ncolour: red\nprot: 6432\n');
   });
