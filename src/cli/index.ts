@@ -12,5 +12,7 @@ export { formatHelp } from './arguments/help.ts';
 export { runDoozer } from './doozer.ts';
 export { runDoozerd } from './doozerd/main.ts';
 export { createDoozerdProgram, doozerdExamples, doozerdNotes } from './doozerd/program.ts';
+export { listDoubts } from './doubts/insistence.ts';
+export { type Doubt, doubts } from './doubts/table.ts';
 export { createProgram, doozerExamples, doozerNotes } from './program/doozer.ts';
 export { releaseVersion } from './version.ts';

@@ -1,6 +1,5 @@
 // The table of doubts in the manual.
-import { listDoubts } from '../../src/cli/doubts/insistence.ts';
-import { type Doubt, doubts } from '../../src/cli/doubts/table.ts';
+import { type Doubt, doubts, listDoubts } from '../../src/cli/index.ts';
 
 export const doubtsPage = 'docs/reference/command-line.md';
 const heading = '| Commands | Proceed even if | Option | Also `--force` |';
