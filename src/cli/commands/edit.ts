@@ -95,8 +95,9 @@ async function save(
     ...(original?.lease ? { lease: original.lease } : {}),
   };
   const putCommand = formatShellCommand(['doozer', 'put', path, `@${draftPath}`]);
+  const keptTerms = `--if-revision ${terms.ifRevision}${original?.lease ? ` --lease ${original.lease}` : ''}`;
   await checkWithPrograms(context, [{ path }], () => body, {
-    remedy: `run: ${putCommand} --force`,
+    remedy: `run: ${putCommand} ${keptTerms} --force`,
   });
   const revision = await client.set(path, body, terms).catch((error: unknown) => {
     const kept = `your text is in ${draftPath}; to write it anyway, run: ${putCommand}`;
