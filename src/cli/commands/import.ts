@@ -7,9 +7,9 @@ import { readInput } from '../files/import-input.ts';
 import type { ImportOptions } from '../files/import-options.ts';
 import {
   describeChange,
-  describeSurplusFiles,
   type ImportChange,
   planImport,
+  requireListDeletionsAllowed,
   toStep,
 } from '../files/import-plan.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
@@ -60,10 +60,8 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
     isDryRun,
     deletes: prunes ? 'all' : options.merge ? 'none' : 'surplus',
   });
-  if (deletedPaths.length > 0 && !prunes && !prunesLists)
-    throw new CliError(
-      `Error: ${describeSurplusFiles(deletedPaths)}; nothing was written. To delete them, add ${optionFor('surplus-files')}; to delete nothing, add --merge`,
-    );
+  if (!prunes)
+    requireListDeletionsAllowed(context, contents, deletedPaths, 'to delete nothing, add --merge');
   const steps = changes.map(toStep);
   const pathsOf = (word: string): string[] =>
     changes.filter((change) => describeChange(change) === word).map((change) => change.path);

@@ -11,9 +11,9 @@ import {
 } from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
 import {
-  describeSurplusFiles,
   type ImportChange,
   planImport,
+  requireListDeletionsAllowed,
   toStep,
 } from '../files/import-plan.ts';
 import { directoryPrefix, rejectClusterPath } from '../files/listing.ts';
@@ -288,10 +288,8 @@ export function applyToDirectory(
       isDryRun: true,
       deletes: 'surplus',
     });
-    if (plan.deletedPaths.length > 0 && !context.lifts('surplus-files'))
-      throw new CliError(
-        `Error: ${describeSurplusFiles(plan.deletedPaths)}; nothing was written. To delete them, add ${context.optionFor('surplus-files')}; to keep them, use "doozer import --merge"`,
-      );
+    const toKeep = 'to keep them, use "doozer import --merge"';
+    requireListDeletionsAllowed(context, contents, plan.deletedPaths, toKeep);
     return toConfigChange(context, directory, plan.changes);
   });
 }

@@ -1,6 +1,8 @@
 import type { Client } from '../../client/index.ts';
 import { ancestorPaths, findBlockingFiles, type Path } from '../../core/paths/index.ts';
+import type { Insistence } from '../doubts/insistence.ts';
 import type { DocumentContents } from '../formats/collector.ts';
+import { CliError } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
 import { checkMemory, setChecked } from './memory-check.ts';
@@ -39,8 +41,36 @@ type ImportOptions = {
   readonly deletes: 'all' | 'none' | 'surplus';
 };
 
-export const describeSurplusFiles = (paths: readonly string[]): string =>
-  `a list in the input omits ${formatNames(paths)}, and a directory does not record whether they are its former items or other data`;
+/**
+ * A directory does not record whether a file inside a list is a former item or other data, so each deletion there
+ * needs an option. `toKeep` is the advice for deleting nothing.
+ *
+ * @throws CliError
+ */
+export function requireListDeletionsAllowed(
+  { lifts, optionFor }: Insistence,
+  { lengthByListPath }: DocumentContents,
+  deletedPaths: readonly string[],
+  toKeep: string,
+): void {
+  const isBeyondList = (path: string): boolean =>
+    ancestorPaths(path as Path).some((list) => {
+      const [name = ''] = path.slice(directoryPrefix(list).length).split('/', 1);
+      return (
+        /^(0|[1-9]\d*)$/.test(name) && Number(name) >= (lengthByListPath.get(list) ?? Infinity)
+      );
+    });
+  const byDoubt = Map.groupBy(deletedPaths, (path) =>
+    isBeyondList(path) ? 'surplus-files' : 'item-fields',
+  );
+  for (const doubt of ['surplus-files', 'item-fields'] as const) {
+    const paths = byDoubt.get(doubt);
+    if (paths === undefined || lifts(doubt)) continue;
+    throw new CliError(
+      `Error: a list in the input omits ${formatNames(paths)}, and a directory does not record whether they are part of the list or other data; nothing was written. To delete them, add ${optionFor(doubt)}; ${toKeep}`,
+    );
+  }
+}
 
 /** The heap that applying a planned change takes, as measured on Node 26. */
 const bytesPerChange = 130;

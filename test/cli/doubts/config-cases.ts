@@ -81,10 +81,10 @@ export const configCases: DoubtCase[] = [
   {
     doubt: 'surplus-files',
     command: 'config apply',
-    files: { '/shop/hosts/0': 'a', '/shop/hosts/note': 'b', '/shop/password': 'c' },
+    files: { '/shop/hosts/0': 'a', '/shop/hosts/1': 'b', '/shop/password': 'c' },
     line: 'config apply /shop',
     input: '{"hosts": ["d"]}',
-    changes: { '/shop/hosts/0': 'd', '/shop/hosts/note': null },
+    changes: { '/shop/hosts/0': 'd', '/shop/hosts/1': null },
     correct: { line: 'config apply /shop', input: '{"port": 1}', changes: { '/shop/port': '1' } },
   },
 ];

@@ -106,6 +106,19 @@ export const fileCases: DoubtCase[] = [
     },
   },
   {
+    doubt: 'item-fields',
+    command: 'import',
+    files: { '/app/users/0/name': 'a', '/app/users/0/password': 'p', '/app/users/1/name': 'b' },
+    line: 'import /app --prune-lists',
+    input: 'users: [{name: c}]',
+    changes: { '/app/users/0/name': 'c', '/app/users/0/password': null, '/app/users/1/name': null },
+    correct: {
+      line: 'import /app --prune-lists',
+      input: 'users: [{name: c, password: p}]',
+      changes: { '/app/users/0/name': 'c', '/app/users/1/name': null },
+    },
+  },
+  {
     doubt: 'undo-plan',
     command: 'undo',
     files: app,

@@ -210,7 +210,10 @@ describe('doozer export and import', () => {
     await run('import /list', 'admins: [a, b, c]\nhosts: [{a: 1, b: 2}]\nnone: [1]');
     await run('import /list', 'ids: {0: x}');
     await run('import /list --prune-lists', 'admins: [a]\nids: {1: y}');
-    await run('import /list --prune-lists', '{"hosts": [{"a": 1}], "none": []}');
+    await run(
+      'import /list --prune-lists --allow item-fields',
+      '{"hosts": [{"a": 1}], "none": []}',
+    );
     expect(await read('/list')).toEqual({
       'admins/0': 'a',
       'hosts/0/a': '1',
@@ -241,7 +244,9 @@ describe('doozer export and import', () => {
     for (const flags of ['', '--dry-run', '--yes --force'])
       expect(await importList(path, ['admin'], flags)).toMatchObject({
         status: 2,
-        errors: expect.stringMatching(/nothing was written.*--prune-lists.*--merge/),
+        errors: expect.stringMatching(
+          /nothing was written.*(--prune-lists|--allow item-fields).*--merge/,
+        ),
       });
     expect((await run(`config apply ${path}`, 'users: [admin]')).status).toBe(2);
     expect(await read(path)).toEqual(before);
@@ -253,7 +258,7 @@ describe('doozer export and import', () => {
 
   it('shortens an imported list that has empty items and changed keys', async () => {
     await importList('/shorter', [{}, { old: 1 }, ...Array(150).fill({ old: 2 })]);
-    await importList('/shorter', [{}, { new: 1 }, { new: 2 }], '--prune-lists');
+    await importList('/shorter', [{}, { new: 1 }, { new: 2 }], '--prune-lists --allow item-fields');
     expect((await importList('/shorter', [{}, { new: 3 }], '--prune-lists')).status).toBe(0);
     expect(await read('/shorter')).toEqual({ 'users/1/new': '3' });
   });
