@@ -233,7 +233,7 @@ export async function drill(
 
 /** A service starts with the last valid value while the stored one is invalid, and as the nodes go down. */
 async function restartInTrouble(shop: Shop): Promise<void> {
-  await shop.cluster.doozer(places, ['put', path, 'workers: four']);
+  await shop.cluster.doozer(places, ['put', path, 'workers: four', '--force']);
   for (const lost of [[], [1, 2], [0]]) {
     for (const place of lost) await shop.nodes[place]?.kill();
     await shop.services[0]?.program.stop('SIGKILL');
