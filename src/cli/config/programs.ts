@@ -124,10 +124,11 @@ export function formatShare({
 /** A node that is down adds up to 2.5 s to the wait for the programs. */
 const surveyMarginMs = 3500;
 
-/** Returns the programs that a query concerns, or none if it fails. */
+/** Returns the programs that a query concerns. If it fails, calls `onFailure` and returns none. */
 export async function listPrograms(
   context: CommandContext,
   query: ConfigQuery,
+  onFailure?: (error: ClusterError) => void,
 ): Promise<readonly ConfigProgram[]> {
   const { admin } = await context.connect();
   const timeoutMs = isBriefQuery(query) ? limits.configBriefCheckMs : query.waitMs + surveyMarginMs;
@@ -135,6 +136,7 @@ export async function listPrograms(
     return (await admin.surveyConfig(query, { timeoutMs })).programs;
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
+    onFailure?.(error);
     return [];
   }
 }

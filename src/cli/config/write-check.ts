@@ -81,7 +81,14 @@ async function offer(
   const { floor: revision } = await context.connect();
   const waitMs = isPatient ? limits.configSurveyMs : limits.configBriefWaitMs;
   const query = { files, isOffer: true, revision, waitMs };
-  const result = { programs: await listPrograms(context, query), unchecked: [] };
+  // Most files have no program, so a script on a busy machine would print this for nothing.
+  const warnIfLate = ({ code }: ClusterError): void => {
+    if (code === 'ERR_TIMEOUT' && context.terminal.isOutputTty)
+      context.printNotice(
+        'doozer: warning: the node did not respond in time, so no running program has checked the change; "doozer config status" shows what they use',
+      );
+  };
+  const result = { programs: await listPrograms(context, query, warnIfLate), unchecked: [] };
   if (hasRejection(result))
     throw new CliError(
       `not written: ${findObjection(result)}${formatFindings(result)}\nTo write it anyway, ${remedy}`,

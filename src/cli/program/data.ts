@@ -44,8 +44,8 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`)
     .command('import <path> [file]')
     .summary('write the keys of a JSON, YAML, TOML, .env or properties file to a directory')
     .description(`Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
-become directories, and so do lists, with the names 0, 1 and so on. If a list lacks files that its directory has, as when it
-has become shorter, it needs --prune-lists, which deletes only those, or --merge.
+become directories, and so do lists, with the names 0, 1 and so on. A list that has become shorter needs --prune-lists, which
+deletes only its surplus items, or --merge.
 In a .env file, DB__HOST stands for DB/HOST.
 The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
 its own paths.

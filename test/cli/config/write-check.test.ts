@@ -1,10 +1,11 @@
 // How the commands other than `doozer config` check a script's change with the running programs.
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
+import { ClusterError } from '../../../src/base/index.ts';
 import { eventually, until } from '../../support/until.ts';
 import { useRealNode } from '../real-node.ts';
 
-const { client, fill, read, run } = useRealNode();
+const { client, fill, read, run, terminal } = useRealNode();
 
 const shop = z.object({ port: z.number() });
 const many = Object.fromEntries(Array.from({ length: 130 }, (_, i) => [`many/${i}`, 'x']));
@@ -82,3 +83,14 @@ test('a silent program causes a warning, and stops no write', () =>
     expect([status, errors]).toEqual([0, expect.stringContaining('did not respond in time')]);
     expect(await read(root)).toEqual({ 'shop/port': '81' });
   }));
+
+test('a terminal is warned if the check times out, and the write goes ahead', async () => {
+  const survey = vi.spyOn(Object.getPrototypeOf(client().admin), 'surveyConfig');
+  onTestFinished(() => survey.mockRestore());
+  survey.mockRejectedValue(new ClusterError('ERR_TIMEOUT', 'no response'));
+  const { errors, status } = await run(
+    'put /late 1',
+    Object.assign(terminal(), { isOutputTty: true }),
+  );
+  expect([status, errors]).toEqual([0, expect.stringContaining('no running program has checked')]);
+});
