@@ -125,7 +125,7 @@ function formatRestoreReport(
       ? []
       : ['secret    give the node DOOZERD_SECRET, or all users of this machine may read its data']),
     replaces
-      ? `next      start this node as before with ${data}, and the others with empty data directories and --seed or --join`
+      ? `next      start this node as before with ${data}, and the others with empty data directories and --seed or --join; move their old directories aside, and keep them`
       : `next      ${start} --listen 127.0.0.1:PORT`,
   ];
   return lines.map((line) => `${line}\n`).join('');

@@ -40,7 +40,7 @@ export function checkUnknownVariables(
     const option = near?.replace(/-file$/, '') ?? '';
     const isOfCommand = near !== null && only?.includes(option) !== false;
     if (isOfCommand && hasValue(settings.get(option), value)) continue;
-    if (isOfCommand && !unsafeToGuess.test(option)) {
+    if (isOfCommand && !isUnsafeToGuess(option, value.trim())) {
       // DOOZERD_SECURE=true must not become the secret "true".
       const isSwitchForSecret = option.includes('secret') && parseSwitch(value.trim()) !== null;
       if (!isSwitchForSecret && isValidValue(near, value.trim()))
@@ -56,9 +56,13 @@ export function checkUnknownVariables(
   }
 }
 
-/** These settings widen access or change the node's role. */
-const unsafeToGuess =
-  /^(?:replica|insecure|anonymous-read|web-edit|hand-over-slot)$|(?:^|-)allow-|-optional$/;
+/** Returns true if this setting would widen access, change the node's role or end its backup. */
+const isUnsafeToGuess = (option: string, value: string): boolean =>
+  /^(?:replica|insecure|anonymous-read|web-edit|hand-over-slot)$|(?:^|-)allow-|-optional$/.test(
+    option,
+  ) ||
+  /^(?:0\.0\.0\.0|\[?::\]?)?(?::\d+)?$/.test(value) ||
+  (option === 'backup' && /^(?:false|no|off|none)$/i.test(value));
 
 /** Without these settings, the node would be less protected than its operator believes. */
 const unsafeToIgnore = /secret|tls-|^backup|^data-dir$/;

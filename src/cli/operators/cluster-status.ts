@@ -159,7 +159,13 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
       // A node that rejects this command runs, so the leader's report on it stands.
       const hasMissedQuery = problem !== null && !isRejection(problem);
       if (hasLeader) return { ...member, trouble: problem, hasMissedQuery };
-      return { ...member, trouble: problem, silentMs: problem === null ? 0 : null, behindMs: null };
+      return {
+        ...member,
+        trouble: problem,
+        silentMs: problem === null ? 0 : null,
+        behindMs: null,
+        isOutdated: answer.kind === 'health' && isOutdated(answer.health.alarms),
+      };
     }),
   };
   const advice = getAdvice(view.program);
@@ -219,10 +225,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     writes,
     sinceCommitMs: freshestHealth.sinceCommitMs,
     failureTolerance,
-    // A full disk is the cause of a member's lag and of its empty slot.
-    problems: problems.toSorted(
-      (a, b) => Number(b.name === 'disk-full') - Number(a.name === 'disk-full'),
-    ),
+    problems: problems.toSorted((a, b) => rankProblem(b) - rankProblem(a)),
     warnings: [...members, ...replicas].flatMap((one) =>
       alarmProblems(one.address, one.alarms.filter(isWarning)),
     ),
@@ -250,6 +253,16 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     configRejections: countConfigRejections(survey, addresses),
   };
 }
+
+/**
+ * A full disk is the cause of a member's lag and of its empty slot. Writes that were set aside come next, because
+ * other advice may replace the directory that has them.
+ */
+const rankProblem = ({ name }: StatusProblem): number =>
+  ['writes-set-aside', 'disk-full'].indexOf(name);
+
+const isOutdated = (alarms: readonly Alarm[]): boolean =>
+  alarms.some(({ name }) => name === 'older-copy');
 
 /** Counts each node once, although the URI may name it by a second address. */
 function countConfigRejections(
@@ -330,7 +343,9 @@ const isStartingSpare = ({ part, uptimeMs }: MemberStatus): boolean =>
 /** Returns a member's alarms, without those that the evaluation of the cluster already explains. */
 function listOwnAlarms(member: MemberStatus, hasLeader: boolean): readonly Alarm[] {
   const alarms = member.alarms.filter(
-    ({ name }) => !(isStartingSpare(member) && startupAlarms.includes(name)),
+    ({ name }) =>
+      !(isStartingSpare(member) && startupAlarms.includes(name)) &&
+      !(name === 'condemned' && isOutdated(member.alarms)),
   );
   const explained: readonly string[] = hasLeader
     ? clusterAlarmNames.filter((name) => name !== 'no-leader')

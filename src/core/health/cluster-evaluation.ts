@@ -44,6 +44,8 @@ export type MemberHealth = {
   readonly hasMissedQuery?: boolean;
   /** True if the member has recently announced a clean stop. */
   readonly isRestarting?: boolean;
+  /** True if the member runs on an outdated or copied data directory, and so does not participate. */
+  readonly isOutdated?: boolean;
   /** The voters to which the member has no link. */
   readonly unlinked?: readonly string[] | undefined;
 };
@@ -239,11 +241,13 @@ function createBlockedAlarm(
   }
   const missing = voters.filter((voter) => !isResponsive(voter, view));
   const behind = voters.filter((voter) => isResponsive(voter, view) && isBehind(voter, view));
-  const count = voters.length - missing.length - behind.length;
+  const outdated = voters.filter(({ isOutdated }) => isOutdated);
+  const count = voters.length - missing.length - behind.length - outdated.length;
   const cause = [
     `${count} of ${voters.length} voters ${isOrAre(count)} up to date, ${needed} ${isOrAre(needed)} needed`,
     ...(missing.length === 0 ? [] : [`missing: ${formatMissingMembers(missing)}`]),
     ...(behind.length === 0 ? [] : [`behind: ${formatMembers(behind)}`]),
+    ...(outdated.length === 0 ? [] : [`outdated or copied directory: ${formatMembers(outdated)}`]),
   ].join('; ');
   const next = [
     ...formatRecoveryAdvice(advice, missing),
@@ -272,17 +276,27 @@ function createBlockedAlarm(
   const alarm = { name: 'no-leader', cause: `the cluster has no leader: ${cause}`, forMs: null };
   // A node raises this alarm once an election is overdue. Voters that may lack entries need all votes.
   const isOverdue = view.alarms.some(({ name }) => name === 'no-leader');
-  if (count < needed || (isOverdue && missing.length > 0))
-    return { ...alarm, next: `${moved}${next}${ifLost}` };
+  const exclusion = excludeOutdated(view, outdated);
+  if (missing.length > 0 && (count < needed || isOverdue))
+    return { ...alarm, next: `${moved}${next}${ifLost}${ifLost && exclusion}` };
   const checkAgain = `an election takes about a second; check again: ${advice.showStatus}`;
   if (!isOverdue) return { ...alarm, next: checkAgain };
-  const ifLasting = `if all voters run and this lasts a minute, check the links between them. ${adviseOnWrongDirectory(advice)}`;
-  return { ...alarm, next: `${checkAgain}; ${ifLasting}` };
+  const ifLasting =
+    outdated.length > 0
+      ? `if this lasts a minute, stop the node at ${formatAddresses(outdated)}, and put its own latest directory back`
+      : 'if all voters run and this lasts a minute, check the links between them. If a node runs on a snapshot or on a directory from a copy of the cluster, stop it and put its own latest directory back';
+  return {
+    ...alarm,
+    next: `${checkAgain}; ${ifLasting}. If that is lost, ${advice.recoverQuorum}${exclusion}`,
+  };
 }
 
-/** Returns the advice for voters that run, but refuse each other because of their data directories. */
-const adviseOnWrongDirectory = (advice: Advice): string =>
-  `If a node runs on a snapshot or on a directory from a copy of the cluster, stop it and put its own latest directory back. If that is lost, ${advice.recoverQuorum}`;
+/** A copy's log may have the highest term, and would then look like the most current one. */
+function excludeOutdated(view: ClusterView, outdated: readonly MemberHealth[]): string {
+  const others = view.members.filter((one) => !one.isOutdated && isResponsive(one, view));
+  if (outdated.length === 0 || others.length === 0) return '';
+  return `. Choose among ${formatAddresses(others)}, and not ${formatAddresses(outdated)}, whatever their terms`;
+}
 
 /** Routine work restarts one voter at a time. */
 const markIfRestarting = (voters: readonly MemberHealth[]): Pick<ClusterAlarm, 'isExpected'> =>

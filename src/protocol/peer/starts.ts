@@ -148,6 +148,8 @@ const revertRecord = record({
   reverts,
   /** True until this node's log is known to have survived the latest revert. */
   isContested: flag,
+  /** True if a member has contradicted this directory, and the node has not participated since. */
+  isOutdated: flag,
   /** The members that have not confirmed the latest start in which this node participated. */
   unconfirmedBy: list(nodeId, undefined, 'u16'),
 });
@@ -157,6 +159,7 @@ export type RevertRecord = ReturnType<typeof revertRecord.read>;
 export const emptyRevertRecord: RevertRecord = {
   reverts: { count: 0, after: { index: noIndex, term: noTerm } },
   isContested: false,
+  isOutdated: false,
   unconfirmedBy: [],
 };
 

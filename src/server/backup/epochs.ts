@@ -70,7 +70,8 @@ export const forceEpochCommand = ({ key, store }: BackupStore, ...options: strin
 
 export const copyCommand =
   '`doozerd new-epoch --copy --yes DIR`, and remove or change --backup on all nodes';
-export const restartSteps = 'then start that node, and the others with empty data directories';
+export const restartSteps =
+  'then start that node, and the others with empty data directories, after you have moved their old ones aside';
 
 /** A new epoch would reuse the successor's number and keys, whereas a copy puts its keys on hold. */
 export const lostSuccessorRemedy = `start the successor, so that it is stored again, and wait until its backup is up to date before you replace it; only if it is lost too, stop all nodes of this cluster, on one run ${copyCommand}; ${restartSteps}`;

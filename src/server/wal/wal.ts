@@ -344,7 +344,7 @@ export class Wal {
       this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
     const saveLoaded = () => save(loadedHistory);
     await (this.#headroom?.retryForStart(saveLoaded) ?? saveLoaded());
-    const loadedReverts = await readRevertRecord(this.#disk);
+    const loadedReverts = await this.readReverts();
     return { loadedHistory, save, loadedReverts, saveReverts: (it) => this.#saveReverts(it) };
   }
 
@@ -426,6 +426,16 @@ export class Wal {
 
   openSeedVote(seeds: readonly string[]): Promise<SeedVote> {
     return SeedVote.open(this.#disk, seeds, this.#smallFiles);
+  }
+
+  readReverts(): Promise<RevertRecord> {
+    return readRevertRecord(this.#disk);
+  }
+
+  /** A new epoch is a deliberate choice of one history. */
+  async clearReverts(): Promise<void> {
+    await this.#disk.remove(dataDirNames.reverts);
+    await this.#disk.syncDirectory('');
   }
 
   readConflict(): Promise<StoredConflict | null> {

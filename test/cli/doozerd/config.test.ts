@@ -392,6 +392,8 @@ describe('unknown variables', () => {
     ['DOOZERD_REPLICAS', '1'],
     ['DOOZERD_UNSECURE', 'true'],
     ['DOOZERD_ORIGIN', 'https://example.com'],
+    ['DOOZERD_LISTEN_ADDR', '0.0.0.0'],
+    ['DOOZERD_BACKUPS', 'none'],
     ['DOOZERD_QUOTAS', 'strict'],
     ['DOOZERD_LOGLEVEL', 'chatty'],
   ])(

@@ -562,13 +562,15 @@ describe('finding a member', () => {
 
 test('requires a majority of the resulting voters to respond, unless forced', () => {
   const silent = [member(idA, 0), member(idB, 1, { silentMs: 5000 })];
-  expect(() => checkQuorum('kick X', silent, {}, false)).toThrow(
+  const plain = { lifts: () => false, optionFor: () => '--force' };
+  const forced = { ...plain, lifts: (doubt) => doubt === 'no-majority' };
+  expect(() => checkQuorum('kick X', silent, {}, plain)).toThrow(
     `cannot kick X: 2 of the resulting 2 voters must respond, but ${idB} at n1:1 is unresponsive; use --force`,
   );
-  checkQuorum('kick X', silent, {}, true);
-  checkQuorum('kick X', silent, { timeoutScale: 100 }, false);
-  checkQuorum('kick X', [...silent, member(idC, 2)], {}, false);
-  expect(() => checkQuorum('kick X', [], {}, true)).toThrow('no voters would remain');
+  checkQuorum('kick X', silent, {}, forced);
+  checkQuorum('kick X', silent, { timeoutScale: 100 }, plain);
+  checkQuorum('kick X', [...silent, member(idC, 2)], {}, plain);
+  expect(() => checkQuorum('kick X', [], {}, forced)).toThrow('no voters would remain');
 });
 
 test('formats sizes, times and tables for display', () => {

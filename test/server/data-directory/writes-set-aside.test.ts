@@ -65,6 +65,30 @@ test('an alarm names the commands that read the lost writes and that dismiss it'
   );
 });
 
+test('the offline commands warn of a sole voter that its spare has contradicted', async () => {
+  let voter = await nodes.start('0');
+  const options = { listen: voter.address };
+  const spare = await nodes.start('1', { attach: [voter.address] });
+  await voter.stop();
+  cpSync(nodes.data('0'), nodes.data('copy'), { recursive: true });
+  voter = await nodes.start('0', options);
+  const client = await nodes.clientWith({ addresses: [spare.address], onlyThese: true });
+  await client.set('/later', '');
+  await voter.stop();
+  const outdated = await nodes.start('copy', options);
+  const { admin } = await nodes.clientWith({ addresses: [outdated.address], onlyThese: true });
+  const isDetected = async () =>
+    (await admin.health()).alarms.some(({ name }) => name === 'older-copy');
+  await until(isDetected, 'the copy is detected');
+  await Promise.all([outdated.stop(), spare.stop()]);
+  for (const command of ['check', 'new-epoch']) {
+    const run = async (name) => (await runOfflineCommand(command, nodes.data(name))).output;
+    expect(await run('copy')).toContain('WARNING: a member has shown');
+    expect(await run('copy')).not.toContain('all acknowledged writes');
+    expect(await run('1')).not.toContain('WARNING');
+  }
+});
+
 test('doozerd read lists the last writes of a stopped node, and prints its files', async () => {
   const node = await nodes.start('0');
   const client = await nodes.client(node);

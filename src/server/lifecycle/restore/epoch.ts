@@ -96,6 +96,8 @@ export type EpochPlan = {
    * of every majority and lost no entries.
    */
   readonly hasAllAcknowledgedWrites: boolean;
+  /** True if a member has shown that the directory is an old copy, or has run in a copy of the cluster. */
+  readonly isOutdated: boolean;
   /**
    * Key spaces that will issue no keys in the new epoch until an operator sets their starting
    * point.
@@ -175,7 +177,7 @@ export async function startEpoch(
       revisionBefore: before.revision,
       revisionAfter: after.revision,
       voters: listVoters(membership),
-      ...assessLog(log, nodeId),
+      ...assessLog(log, nodeId, (await wal.readReverts()).isOutdated),
       spacesOnHold: listKeySpacesOnHold(after),
     };
     if (await decide(plan)) {
@@ -187,6 +189,7 @@ export async function startEpoch(
       await wal.updateIdentity({ lineage: to, behaviourVersion: after.behaviourVersion });
       if (isReplica) await wal.setReplica(false);
       await wal.saveConflict(null);
+      await wal.clearReverts();
       await wal.intent.clear();
     }
     return { ...plan, spacesOnHold: listKeySpacesOnHold(after) };
@@ -219,12 +222,14 @@ type LogAssessment = Pick<
   | 'otherMembers'
   | 'isQuorum'
   | 'hasAllAcknowledgedWrites'
+  | 'isOutdated'
 >;
 
 /** Describes what the log may lack, and which other members may have it. */
 function assessLog(
   { lostReads, placeholderPaths, recovered }: ReplayedLog,
   nodeId: NodeId,
+  isOutdated: boolean,
 ): LogAssessment {
   return {
     lostThrough: recovered.suspect?.index === rebuiltIndex ? null : recovered.suspect,
@@ -236,7 +241,9 @@ function assessLog(
     otherMembers: listOtherMembers(recovered, nodeId),
     isQuorum: (ids) =>
       lastMemberships(recovered).some((m) => hasQuorum(m, (id) => ids.includes(id))),
+    isOutdated,
     hasAllAcknowledgedWrites:
+      !isOutdated &&
       recovered.suspect === null &&
       lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
   };

@@ -75,12 +75,18 @@ export class RevertTracker {
    * entries beyond `longestLog`, which a spare may have.
    */
   recordForResume(longestLog: Position): RevertRecord {
-    return this.#merge({ count: this.#record.reverts.count + 1, after: longestLog });
+    const record = this.#merge({ count: this.#record.reverts.count + 1, after: longestLog });
+    return { ...record, isOutdated: false };
+  }
+
+  /** The offline commands then warn an operator who would rebuild the cluster from this directory. */
+  onOutdated(): void {
+    this.#save({ ...this.#record, isOutdated: true });
   }
 
   onActivated(unconfirmedBy: readonly NodeId[]): void {
-    if (unconfirmedBy.length > 0 || this.hasRunUnconfirmed)
-      this.#save({ ...this.#record, unconfirmedBy: [...unconfirmedBy] });
+    if (unconfirmedBy.length > 0 || this.hasRunUnconfirmed || this.#record.isOutdated)
+      this.#save({ ...this.#record, isOutdated: false, unconfirmedBy: [...unconfirmedBy] });
   }
 
   onConfirmed(peer: NodeId): void {

@@ -411,6 +411,7 @@ export class RollbackDetector {
 
   #markDataOutdated(reason: string, { isOverruled = false } = {}): void {
     if (!this.#confirmation.markDataOutdated(isOverruled)) return;
+    if (!isOverruled) this.#reverts.onOutdated();
     this.#deps.logger.error(
       {},
       `${reason}. This node stops serving, and recovers with the other members`,

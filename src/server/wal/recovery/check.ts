@@ -12,7 +12,7 @@ import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
 import { readSeedVote } from '../seed-vote.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
-import { findBootHistoryDamage } from '../starts.ts';
+import { findBootHistoryDamage, readRevertRecord } from '../starts.ts';
 import { rejectUnfinishedMove } from '../unmerged.ts';
 import { wasDataDirUsed } from '../used.ts';
 import { checkValues } from './check-values.ts';
@@ -67,6 +67,8 @@ export type DataDirReport = {
   readonly vows: SavedState | null;
   /** The last readable position, or `null` if the log could not be examined. */
   readonly last: Position | null;
+  /** True if a member has shown that the directory is an old copy, or has run in a copy of the cluster. */
+  readonly isOutdated: boolean;
   readonly segments: readonly SegmentReport[];
   readonly snapshots: readonly SnapshotReport[];
   readonly rejoin: RejoinNote | null;
@@ -147,6 +149,7 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     lineage: identity?.lineage ?? null,
     vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
     last: examined && getLastPosition(examined),
+    isOutdated: (await attempt(() => readRevertRecord(disk)))?.isOutdated === true,
     segments,
     snapshots: (snapshots?.intact ?? []).map((snapshot) => snapshotReport(snapshot, examined)),
     rejoin,
