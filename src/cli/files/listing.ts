@@ -99,7 +99,7 @@ export async function listFiles(
 ): Promise<ListedFile[]> {
   const top = await client.stat(path);
   if (top === null) return [];
-  if (top.kind === 'file') return [{ path, revision: top.revision }];
+  if (top.kind === 'file') return [{ path, revision: top.revision, lease: top.lease }];
   return collectFiles(terminal, walkPrefixResuming(client, directoryPrefix(path)));
 }
 

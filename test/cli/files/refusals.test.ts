@@ -86,3 +86,21 @@ it('undo repeats only the lifted doubts in its advice', async () => {
   expect((await run(`${advised} --yes`)).status).toBe(0);
   expect([await read('/moved'), await read('/target')]).toEqual([{ a: 'only copy' }, {}]);
 });
+
+it('cp refuses a single file that expires', async () => {
+  await run('put /expiring/x 1 --ttl 600');
+  for (const verb of ['cp', 'cp -r'])
+    expect(await run(`${verb} /expiring/x /lasting/x`)).toMatchObject(
+      refusal('add --allow permanent-copy'),
+    );
+  expect(await read('/lasting')).toEqual({});
+});
+
+it('mv of a single file that expires advises an undo that keeps its lease', async () => {
+  await run('put /leased/x 1 --ttl 600');
+  await fill('/leased-target', { other: '2' });
+  const { lease } = await client().get('/leased/x');
+  const { errors, status } = await run('mv /leased/x /leased-target/x');
+  expect([status, (await client().get('/leased-target/x')).lease]).toEqual([0, lease]);
+  expect(errors).not.toContain('doozer undo');
+});
