@@ -1,4 +1,5 @@
 import { domainToASCII } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
 import {
   ClusterError,
   escapeControls,
@@ -79,8 +80,8 @@ export const route: Action<RouteOptions> = async (context, [hostAndPath, service
   // Only the main route has another spelling, because /api/ and /api are different routes.
   const confirmLoss = async (old: Route): Promise<void> => {
     if (prefix !== '/' || !hostAndPath.endsWith('/')) return;
-    await new DeletionGuard(context, hostAndPath).confirm(
-      `${to === null ? 'Remove' : 'Replace'} the route of ${host}${prefix} to ${old.service}`,
+    await new DeletionGuard(context, hostAndPath, { meaning: 'the main route' }).confirm(
+      `${to === null ? 'Remove' : 'Replace'} the route of ${host}${prefix} to ${formatTarget(old)}`,
       false,
     );
   };
@@ -154,7 +155,7 @@ function parseTarget(service: string | undefined, tag: string | null): Route {
 
 /**
  * Sets or removes one route with a guarded write, retrying on conflict. Returns the previous route.
- * Calls `confirmLoss` before a service loses its route.
+ * Calls `confirmLoss` before an existing route is changed or removed.
  */
 async function updateRoute(
   client: Client,
@@ -171,7 +172,8 @@ async function updateRoute(
     if (to === null) routes.delete(prefix);
     else routes.set(prefix, to);
     if (to === null && before === undefined) return before;
-    if (before !== undefined && before.service !== to?.service) await confirmLoss(before);
+    if (before !== undefined && !isDeepStrictEqual(routeToJson(before), routeToJson(to)))
+      await confirmLoss(before);
     if (file === null) await checkHostCount(client);
     const body = utf8(formatRoutes(routes));
     if (body.length > limits.routeFileBytesMax) {

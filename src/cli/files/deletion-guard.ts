@@ -14,6 +14,8 @@ type DeletionGuardOptions = {
   readonly prompt?: Terminal['prompt'] | null;
   /** True if a script must pass --yes for any path. */
   readonly needsConfirmation?: boolean;
+  /** What the path selects. Completes "If you mean". */
+  readonly meaning?: string;
 };
 
 export class DeletionGuard {
@@ -36,6 +38,7 @@ export class DeletionGuard {
       prompt = context.terminal.prompt,
       isPrefix = false,
       needsConfirmation = false,
+      meaning = 'all of it',
     }: DeletionGuardOptions = {},
   ) {
     this.isConfirmed = context.lifts('many-files');
@@ -50,7 +53,7 @@ export class DeletionGuard {
         : 'ends in an empty name';
     const remedy = intended === given ? 'add --yes' : `write ${formatShellCommand([intended])}`;
     throw new CliError(
-      `Error: "${given}" ${problem}, as when a variable is not set; nothing was changed. If you mean all of it, ${remedy}`,
+      `Error: "${given}" ${problem}, as when a variable is not set; nothing was changed. If you mean ${meaning}, ${remedy}`,
     );
   }
 

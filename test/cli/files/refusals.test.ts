@@ -44,11 +44,14 @@ it('quota changes nothing for a path that ends in an empty name', async () => {
   expect(await list()).toEqual([]);
 });
 
-it('route neither removes nor replaces the main route for an empty name', async () => {
-  for (const line of ['shop.example/ web', 'shop.example/ web --tag blue'])
-    expect((await run(`route ${line}`)).status).toBe(0);
-  for (const line of ['--remove shop.example/', 'shop.example/ api'])
-    expect(await run(`route ${line}`)).toMatchObject(refusal('write shop.example\n'));
+it('route neither removes nor changes the main route for an empty name', async () => {
+  for (const line of ['/ web', ' web --tag blue', '/ web --tag blue'])
+    expect((await run(`route shop.example${line}`)).status).toBe(0);
+  const changes = ['--remove', 'api', 'web', 'web --tag canary', 'web --tag blue --sticky'];
+  for (const words of changes)
+    expect(await run(`route shop.example/ ${words}`), words).toMatchObject(
+      refusal('If you mean the main route, write shop.example\n'),
+    );
   expect((await run('route shop.example/ api --yes')).output).toContain('api, was web (blue)');
   expect((await run('route --remove shop.example')).output).toContain('removed, was api');
 });
