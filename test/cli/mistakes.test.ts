@@ -102,6 +102,18 @@ describe('a document that a program rejects', () => {
   });
 });
 
+it('a change that is too large to check needs an option, and --force is one', async () => {
+  const lines = Array.from({ length: 130 }, (_, i) => `k${i}: 1\n`).join('');
+  const before = await client().set('/large/port', '1');
+  await run('import /large', lines);
+  await follow('/large');
+  const undo = `undo /large --to ${before} --yes --allow most-files`;
+  for (const line of ['mv /large /larger', 'del --recursive /large --yes', undo])
+    await expectRefusal(line, 'add --allow unchecked');
+  expect((await run(`${undo} --force`)).status).toBe(0);
+  expect(await read('/large')).toEqual({ port: '1' });
+});
+
 describe('a near miss in config', () => {
   it('of a declared setting needs --new, unlike an unrelated setting', async () => {
     await client().set('/near/a.yaml', 'port: 1\n');

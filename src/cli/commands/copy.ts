@@ -137,7 +137,7 @@ async function transfer(
   const { isAtomic, count } = await withUndo(context, isHintNeeded ? change : {}, () =>
     applySteps(context, steps(), {
       name: isMove ? 'the move' : 'the copy',
-      resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}${context.lifts('permanent-copy') ? ` ${context.optionFor('permanent-copy')}` : ''}`,
+      resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}${formatLiftedOptions(context)}`,
     }),
   );
   if (count + omitted === 0)
@@ -159,6 +159,12 @@ async function transfer(
   );
   return status.mismatch;
 }
+
+const formatLiftedOptions = ({ lifts, optionFor }: Context): string =>
+  (['permanent-copy', 'rejected', 'unchecked'] as const)
+    .filter((doubt) => lifts(doubt))
+    .map((doubt) => ` ${optionFor(doubt)}`)
+    .join('');
 
 /**
  * Finds the reasons for which a transfer would fail halfway, before anything is written. Returns

@@ -26,7 +26,8 @@ const isDocument = ({ path }: { readonly path: string }): boolean =>
  * Offers a change to the programs that follow its files. Most files that are no documents have no such program,
  * so their check is brief.
  *
- * @throws CliError if a program rejects the change, unless the command line lifts that doubt.
+ * @throws CliError if a program rejects the change or cannot check it, unless the command line lifts that doubt.
+ * A command that ignores rejections makes no check.
  */
 export async function checkWithPrograms<File extends { readonly path: string }>(
   context: CommandContext,
@@ -50,8 +51,14 @@ export async function checkWithPrograms<File extends { readonly path: string }>(
   for (const followed of await listFollowedPaths(context, findCommonDirectory(others))) {
     const own = others.filter(({ path }) => `${path}/`.startsWith(directoryPrefix(followed)));
     const part = await readOffer(own, readBody);
-    if (part === null) warnOfSize(context, followed);
-    else await offer(context, part, options);
+    if (part !== null) await offer(context, part, options);
+    // Only a value below /etcd exceeds an offer by itself. Commands such as `put` lack the doubt `unchecked`.
+    else if (files.length === 1)
+      throw createUncheckedError(
+        followed,
+        options.remedy ?? `add ${context.optionFor('rejected')}`,
+      );
+    else refuseUnchecked(context, followed);
   }
 }
 
@@ -120,9 +127,14 @@ async function readOffer<File extends { readonly path: string }>(
   return offered;
 }
 
-const warnOfSize = ({ printNotice }: CommandContext, followed: string): void =>
-  printNotice(
-    `doozer: warning: the change to ${followed} exceeds one transaction, so its programs cannot check it; "doozer config status" shows what they use`,
+function refuseUnchecked({ lifts, optionFor }: CommandContext, followed: string): void {
+  if (!lifts('unchecked')) throw createUncheckedError(followed, `add ${optionFor('unchecked')}`);
+}
+
+const createUncheckedError = (followed: string, remedy: string): CliError =>
+  new CliError(
+    `not written: a running program follows ${followed}, and cannot check a change that exceeds ${limits.transactionOperationsMax} files or 1 MiB, or whose files cannot be listed\nTo write it anyway, ${remedy}`,
+    status.not,
   );
 
 function findCommonDirectory(files: readonly { readonly path: string }[]): string {
@@ -136,7 +148,12 @@ function findCommonDirectory(files: readonly { readonly path: string }[]): strin
 
 /** Returns the paths at, above and below `directory` that programs follow. */
 async function listFollowedPaths(context: CommandContext, directory: string): Promise<string[]> {
-  const programs = await listPrograms(context, toStatusQuery([directory], 0, 0));
+  let isLate = false;
+  const brief = await listPrograms(context, toStatusQuery([directory], 0, 0), ({ code }) => {
+    isLate = code === 'ERR_TIMEOUT';
+  });
+  // A busy machine must not let a large change through. Any wait makes the query patient.
+  const programs = isLate ? await listPrograms(context, toStatusQuery([directory], 0, 1)) : brief;
   return [...new Set(programs.map(({ path }) => path))];
 }
 
@@ -149,7 +166,7 @@ async function listFollowedFiles(context: CommandContext, prefix: string): Promi
     const isInside = followed.startsWith(prefix);
     if (!isInside && !prefix.startsWith(directoryPrefix(followed))) continue;
     const below = isInside ? await listFew(client, directoryPrefix(followed)) : null;
-    if (below === null) warnOfSize(context, followed);
+    if (below === null) refuseUnchecked(context, followed);
     else paths.push(...below, ...(await selectFiles(client, [followed])));
   }
   return paths;

@@ -31,7 +31,7 @@ const ofFiles = {
   'item-fields': { when: 'the input omits other files inside a list, such as a field of an item, which are then deleted', forced: ['config apply'], commands: ['import'] },
   'undo-plan': { when: 'you have not confirmed the plan', ...yes, commands: ['undo'] },
   'later-writes': { when: 'files were changed again later, which is then discarded', forced: ['undo'] },
-  'last-copy': { when: 'the plan may delete the only copy of a moved file', forced: ['undo'] },
+  'last-copy': { when: 'the plan discards a moved file and skips its old path, so that no copy may remain', forced: ['undo'] },
   'most-files': { when: 'the plan deletes most of the selected files', forced: ['undo', 'config rollback'] },
   'old-controller': { when: 'kube-controller-manager has not restarted since the deletion', option: '--skip-controller-check', commands: ['undo'] },
 } as const satisfies Record<string, Doubt>;
@@ -39,6 +39,7 @@ const ofFiles = {
 // biome-ignore format: one doubt per line.
 const ofConfiguration = {
   rejected: { when: 'a running program rejects the change', forced: ['put', 'set', 'add', 'del', 'cp', 'mv', 'import', 'undo', ...changingConfig], commands: ['rm'] },
+  unchecked: { when: 'the change is too large for a running program to check', forced: ['del', 'cp', 'mv', 'import', 'undo'], commands: ['rm'] },
   silent: { when: 'a running program does not respond', option: '--ignore-silent', forced: changingConfig },
   'new-name': { when: 'a new path or setting resembles a known one', option: '--new', forced: ['config apply', 'config set'] },
   'new-type': { when: 'a setting changes its type, and no program reports its settings', forced: ['config set'] },

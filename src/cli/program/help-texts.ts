@@ -4,8 +4,8 @@ export const formatExamples = (lines: readonly string[]): string =>
   ['\nExamples:', ...lines].join('\n  ');
 
 export const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced,
-and for a directory the command that restores them is printed. If a running program rejects the change of a configuration
-document, it needs --force, and the exit status is 1.`;
+and for a directory the command that restores them is printed. If a running program rejects the change of its configuration,
+or the change is too large for it to check, nothing is written, and the exit status is 1.`;
 
 export const resultHelp = `Exit status 1 if <source> does not exist, or if another client changes an affected file meanwhile. With --json, prints
 {"source": PATH, "target": PATH, "files": COUNT, "atomic": BOOLEAN}.`;

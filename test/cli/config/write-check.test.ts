@@ -1,7 +1,7 @@
 // How the commands other than `doozer config` check a script's change with the running programs.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
-import { ClusterError } from '../../../src/base/index.ts';
+import { ClusterError, limits } from '../../../src/base/index.ts';
 import { eventually, until } from '../../support/until.ts';
 import { useRealNode } from '../real-node.ts';
 
@@ -93,4 +93,25 @@ test('a terminal is warned if the check times out, and the write goes ahead', as
     Object.assign(terminal(), { isOutputTty: true }),
   );
   expect([status, errors]).toEqual([0, expect.stringContaining('no running program has checked')]);
+});
+
+test('put advises --force for a single value that is too large to check', async () => {
+  const config = await client().config('/etcd/shop', z.object({}), { onError: () => {} });
+  onTestFinished(config.close);
+  await until(async () => (await run('config status /etcd/shop --json')).output !== '');
+  const { errors, status } = await run(
+    'put /etcd/shop/big -',
+    'x'.repeat(2 * limits.valueBytesMax),
+  );
+  expect([status, errors]).toEqual([1, expect.stringMatching(/cannot check.*\n.*add --force/)]);
+});
+
+test('a large change is refused even if the brief check times out', async () => {
+  const root = await follow({ 'shop/port': '80' }, 'shop');
+  const survey = vi.spyOn(Object.getPrototypeOf(client().admin), 'surveyConfig');
+  onTestFinished(() => survey.mockRestore());
+  survey.mockRejectedValueOnce(new ClusterError('ERR_TIMEOUT', 'no response'));
+  const input = JSON.stringify({ many: Object.keys(many) });
+  const { errors, status } = await run(`import ${root}/shop`, input);
+  expect([status, errors]).toEqual([1, expect.stringContaining('add --allow unchecked')]);
 });

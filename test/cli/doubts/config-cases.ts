@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { limits } from '../../../src/base/index.ts';
 import { until } from '../../support/until.ts';
 import type { DoubtCase, Site } from './harness.ts';
 
@@ -13,7 +14,54 @@ const files = { '/shop.yaml': 'port: 80\n' };
 const after = following('/shop.yaml', shop);
 const correct = { line: 'config set /shop.yaml port 81', changes: { '/shop.yaml': 'port: 81\n' } };
 
+const manyKeys = Array.from({ length: limits.transactionOperationsMax + 2 }, (_, i) => `k${i}`);
+const manyFiles = (directory: string, body: string | null) =>
+  Object.fromEntries(manyKeys.map((key) => [`${directory}/${key}`, body]));
+const manyLines = manyKeys.map((key) => `${key}: 1\n`).join('');
+const followingDirectory = following('/config/shop', shop);
+const directory = { '/config/shop/port': '80' };
+
+const uncheckedCases: DoubtCase[] = [
+  {
+    doubt: 'unchecked',
+    command: 'import',
+    files: directory,
+    after: followingDirectory,
+    line: 'import /config/shop',
+    input: `port: eighty\n${manyLines}`,
+    changes: { '/config/shop/port': 'eighty', ...manyFiles('/config/shop', '1') },
+    correct: {
+      line: 'import /config',
+      input: `shop: {port: 81}\n${manyLines}`,
+      changes: { '/config/shop/port': '81', ...manyFiles('/config', '1') },
+    },
+  },
+  {
+    doubt: 'unchecked',
+    command: 'rm',
+    files: directory,
+    before: async (site) => {
+      for (const name of ['shop', 'shop2']) await site.run(`import /config/${name}`, manyLines);
+    },
+    after: followingDirectory,
+    line: 'rm -rf /config/shop',
+    changes: { '/config/shop/port': null, ...manyFiles('/config/shop', null) },
+    correct: { line: 'rm -rf /config/shop2', changes: manyFiles('/config/shop2', null) },
+  },
+  {
+    doubt: 'unchecked',
+    command: 'cp',
+    files: directory,
+    before: (site) => site.run('import /next', manyLines),
+    after: followingDirectory,
+    line: 'cp -rT /next /config/shop',
+    changes: manyFiles('/config/shop', '1'),
+    correct: { line: 'cp -rT /next /config/shop2', changes: manyFiles('/config/shop2', '1') },
+  },
+];
+
 export const configCases: DoubtCase[] = [
+  ...uncheckedCases,
   {
     doubt: 'rejected',
     command: 'config set',
