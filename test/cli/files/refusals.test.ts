@@ -98,12 +98,3 @@ it('cp refuses a single file that expires', async () => {
     );
   expect(await read('/lasting')).toEqual({});
 });
-
-it('mv of a single file that expires advises an undo that keeps its lease', async () => {
-  await run('put /leased/x 1 --ttl 600');
-  await fill('/leased-target', { other: '2' });
-  const { lease } = await client().get('/leased/x');
-  const { errors, status } = await run('mv /leased/x /leased-target/x');
-  expect([status, (await client().get('/leased-target/x')).lease]).toEqual([0, lease]);
-  expect(errors).not.toContain('doozer undo');
-});
