@@ -19,7 +19,8 @@ function interrupt(cluster, meanwhile = () => {}) {
   node.fate = (request) => {
     cluster.oldest = 1;
     if (request.kind !== 'walk') return 'answer';
-    if (walks.push(request.after) === 2) {
+    walks.push(request.after);
+    if (request.after !== null && walks.filter(Boolean).length === 1) {
       meanwhile();
       cluster.oldest = cluster.nop();
     }
@@ -60,8 +61,8 @@ test('follow() resumes an interrupted listing, and its first result is the state
 test('del -prefix resumes after its listing is interrupted by a compaction @slow', async () => {
   const { cluster, status, walks } = await run(['del', '-prefix', '-yes', '/d/']);
   expect([status, cluster.paths('/d/')]).toEqual([0, []]);
-  // The last listing verifies that no file remains.
-  expect(walks).toEqual([...resumed, null]);
+  // The first listing is for the programs' check, and the last verifies that no file remains.
+  expect(walks).toEqual([null, ...resumed, null]);
 });
 
 test('find fails when its listing is interrupted by a compaction, and says that its output is incomplete', async () => {

@@ -56,7 +56,7 @@ describe('native hellos', () => {
 
   test('says what to do about a node that is too old', () => {
     const hello = encodeServerHello({ ...welcome, version: 16 });
-    expect(captureError(() => decodeServerHello(hello))).toMatch(/too old.*to 0\.9\.0 first/);
+    expect(captureError(() => decodeServerHello(hello))).toMatch(/too old.*to 0\.10\.0 first/);
   });
 
   test('rejects a message that is not a hello', () => {

@@ -99,7 +99,7 @@ describe('three nodes with mutual TLS', () => {
       ['/livez', 'live'],
     ]) {
       const socket = dialTls({ host, port: Number(port), ca: readFileSync(pemFile('ca')) });
-      socket.write(`GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`);
+      socket.write(`GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`);
       let text = '';
       for await (const chunk of socket) text += chunk;
       expect(text).toContain(answer);

@@ -5,7 +5,7 @@ import { ServedNode } from '../listeners/support/served.ts';
 import { sendRaw, sendRequest } from './support/request.ts';
 
 const upgradeRequest = (protocol: string): string =>
-  `GET /none HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n\r\n`;
+  `GET /none HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: ${protocol}\r\n\r\n`;
 
 test('writes, reads and deletes a file, with its revision as the ETag', async () => {
   const served = await ServedNode.open();
@@ -243,7 +243,9 @@ test('accepts empty, maximum-size and chunked bodies, and rejects oversized, com
 test('writes nothing if the upload is interrupted', async () => {
   const served = await ServedNode.open();
   const client = await served.dial();
-  client.write(Buffer.from('PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\nhalf'));
+  client.write(
+    Buffer.from('PUT /v1/tree/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf'),
+  );
   await until(() => served.listener.connectionCount === 1);
   client.socket.end();
   await until(() => served.listener.connectionCount === 0);
@@ -253,7 +255,7 @@ test('writes nothing if the upload is interrupted', async () => {
 test('responds to Expect: 100-continue, or rejects the request before the body is sent', async () => {
   const served = await ServedNode.open();
   const head = (length: number) =>
-    `PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\nexpect: 100-continue\r\ncontent-length: ${length}\r\nconnection: close\r\n\r\n`;
+    `PUT /v1/tree/a HTTP/1.1\r\nhost: localhost\r\nexpect: 100-continue\r\ncontent-length: ${length}\r\nconnection: close\r\n\r\n`;
   expect(await sendRaw(served, `${head(1)}x`)).toMatch(
     /^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 201 /,
   );
@@ -272,9 +274,11 @@ test('handles unusual methods, protocol versions and request targets', async () 
     sendRaw(served, `${line}\r\n${headers}connection: close\r\n\r\n`);
   expect(await get('GET /v1/tree/a HTTP/1.0')).toMatch(/^HTTP\/1\.1 200 OK[\s\S]*\r\n\r\nx$/);
   expect(await get('GET /v1/tree/a HTTP/1.1')).toMatch(/^HTTP\/1\.1 400 /);
-  expect(await get('GET http://localhost/v1/tree/a HTTP/1.1', 'host: x\r\n')).toMatch(/ 200 OK/);
-  expect(await get('FOO /v1/tree/a HTTP/1.1', 'host: x\r\n')).toMatch(/^HTTP\/1\.1 501 /);
-  expect(await get(`GET /${'a'.repeat(20_000)} HTTP/1.1`, 'host: x\r\n')).toMatch(
+  expect(await get('GET http://localhost/v1/tree/a HTTP/1.1', 'host: localhost\r\n')).toMatch(
+    / 200 OK/,
+  );
+  expect(await get('FOO /v1/tree/a HTTP/1.1', 'host: localhost\r\n')).toMatch(/^HTTP\/1\.1 501 /);
+  expect(await get(`GET /${'a'.repeat(20_000)} HTTP/1.1`, 'host: localhost\r\n')).toMatch(
     /^HTTP\/1\.1 431 /,
   );
 });
@@ -289,7 +293,9 @@ test('serves a request with a body over HTTP/1.1 when it offers an upgrade to HT
   });
   const offer = 'connection: Upgrade, HTTP2-Settings\r\nupgrade: h2c\r\nhttp2-settings: AAAA\r\n';
   client.write(
-    Buffer.from(`PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\n${offer}content-length: 5\r\n\r\nhe`),
+    Buffer.from(
+      `PUT /v1/tree/a HTTP/1.1\r\nhost: localhost\r\n${offer}content-length: 5\r\n\r\nhe`,
+    ),
   );
   await new Promise((resolve) => setImmediate(resolve));
   client.write(Buffer.from('llo'));
@@ -321,7 +327,10 @@ test.each([
   'sends no error that could be mistaken for the response to a pending write if the next request %s',
   async (_, next) => {
     const served = await ServedNode.open();
-    const output = await sendRaw(served, `PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\n\r\n${next}`);
+    const output = await sendRaw(
+      served,
+      `PUT /v1/tree/a HTTP/1.1\r\nhost: localhost\r\n\r\n${next}`,
+    );
     // Newer versions of Node can decline an upgrade, and then respond to both requests in order.
     expect(output).toMatch(/^($|HTTP\/1\.1 201 )/);
   },
@@ -330,8 +339,8 @@ test.each([
 test('responds to pipelined requests in order and limits their number', async () => {
   const served = await ServedNode.open();
   served.node.set('/a', 'x');
-  const get = 'GET /v1/tree/a HTTP/1.1\r\nhost: x\r\n\r\n';
-  const last = 'GET /v1/tree/b HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n';
+  const get = 'GET /v1/tree/a HTTP/1.1\r\nhost: localhost\r\n\r\n';
+  const last = 'GET /v1/tree/b HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n';
   const output = await sendRaw(served, get.repeat(limits.httpPipelinedMax - 1) + last);
   expect(output.match(/HTTP\/1\.1 \d+/g)).toEqual([
     ...Array(limits.httpPipelinedMax - 1).fill('HTTP/1.1 200'),

@@ -128,7 +128,7 @@ test('applies backpressure to a client that does not read, without losing events
   const socket = (await served.dial()).socket;
   socket.removeAllListeners('data');
   socket.pause();
-  socket.write('GET /v1/watch HTTP/1.1\r\nhost: x\r\n\r\n');
+  socket.write('GET /v1/watch HTTP/1.1\r\nhost: localhost\r\n\r\n');
   await until(() => served.node.watches.size === 1);
   let count = 0;
   for (; served.node.watches.size > 0; count++) {
@@ -170,7 +170,7 @@ test('keeps a slow reader, and disconnects a client that reads nothing for three
     return false;
   };
   socket.removeAllListeners('data');
-  socket.write('GET /v1/watch HTTP/1.1\r\nhost: x\r\n\r\n');
+  socket.write('GET /v1/watch HTTP/1.1\r\nhost: localhost\r\n\r\n');
   await until(() => served.node.watches.size === 1);
   for (let round = 0; round < 4; round++) {
     socket.pause();

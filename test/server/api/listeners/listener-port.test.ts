@@ -32,7 +32,7 @@ test('distinguishes the legacy protocol from HTTP by the first byte, however slo
   raw.on('data', (chunk: Buffer) => {
     text += chunk.toString();
   });
-  for (const letter of 'GET /livez HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n') {
+  for (const letter of 'GET /livez HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n') {
     raw.write(letter);
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -143,7 +143,7 @@ test('stop() does not wait for idle or keep-alive connections', async () => {
   const silent = await served.dial();
   const browser = await served.dial();
   browser.socket.removeAllListeners('data');
-  browser.write(Buffer.from('GET /livez HTTP/1.1\r\nhost: x\r\n\r\n'));
+  browser.write(Buffer.from('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n'));
   await new Promise((resolve) => browser.socket.once('data', resolve));
   await served.listener.stop();
   await silent.until(() => silent.closed);

@@ -23,6 +23,17 @@ class FakeHost implements Host {
   };
 }
 
+function addPeersAsVoters(node) {
+  const status = node.status();
+  const { membership } = status.raft;
+  const voters = [...membership.voters, ...status.peers.map(({ id }) => id)];
+  node.status = () => ({
+    ...status,
+    peers: status.peers.map((peer) => ({ ...peer, isLinked: false, unlinkedVoters: [] })),
+    raft: { ...status.raft, membership: { ...membership, voters } },
+  });
+}
+
 const names = ({ alarms }: FakeHost) => alarms.active.map(({ name }) => name);
 
 test('reports members, slots and alarms to any reader, even on a diverged node', () => {
@@ -88,6 +99,7 @@ test('includes peer connection errors in the no-leader alarm', () => {
     { ...peer, address: 'n4:1', trouble: null },
   ];
   node.leader = null;
+  addPeersAsVoters(node);
   monitor.start();
   clock.pass(7000);
   expect(host.alarms.active[0]?.cause).toMatch(
@@ -144,6 +156,7 @@ test.each([
     const status = node.status();
     const peers = [{ id: nodeId('NODEBBBBBBBBBBBB'), address: 'b:1', silentMs: 9000, trouble }];
     node.status = () => ({ ...status, peers });
+    addPeersAsVoters(node);
     const monitor = new AlarmMonitor({ node, clock, host });
     monitor.start();
     clock.pass(7000);

@@ -173,7 +173,7 @@ test('checks the version, cluster name and secret of a hello and reports the rea
   expect(sendHello({ version: 16 })).toMatchObject({
     kind: 'refused',
     code: 'ERR_BAD_FRAME',
-    detail: expect.stringMatching(/too old.*upgrade it to 0\.9\.0 first/),
+    detail: expect.stringMatching(/too old.*upgrade it to 0\.10\.0 first/),
   });
 });
 

@@ -14,4 +14,4 @@ export const nextAccepted = (): Promise<Socket> =>
 
 /** Formats an HTTP upgrade request. */
 export const upgradeTo = (path: string, protocol: string, headers = ''): string =>
-  `GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: Upgrade\r\nupgrade: ${protocol}\r\n${headers}\r\n`;
+  `GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: Upgrade\r\nupgrade: ${protocol}\r\n${headers}\r\n`;
