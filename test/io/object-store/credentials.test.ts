@@ -178,7 +178,7 @@ describe("the machine's role does not replace", () => {
     [{ ...environmentKeys, AWS_SESSION_TOKEN: 'a\nb' }, 'invalid character'],
     [{ AWS_WEB_IDENTITY_TOKEN_FILE: '/token' }, 'AWS_ROLE_ARN is missing'],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'role' }, 'must be a URL'],
-    [{ AWS_PROFILE: 'typo' }, 'the profile "typo": it is not in'],
+    [{ AWS_PROFILE: 'typo' }, 'the profile "typo": it is not in ~/config or ~/credentials'],
     [{ AWS_PROFILE: 'constructor' }, 'the profile "constructor": it is not in'],
   ])('the variables %j', expectRefusal);
 

@@ -1,6 +1,6 @@
 // Chooses the source of the credentials from the settings alone, in the order of AWS's tools.
 // Incomplete settings are an error, because the next source would be another identity.
-import { trimBlanks } from '../../../base/index.ts';
+import { showFileName, trimBlanks } from '../../../base/index.ts';
 import type { Env } from '../env.ts';
 import type { AwsProfile, AwsSections } from '../profile.ts';
 import { type Identity, refusal } from './values.ts';
@@ -30,7 +30,7 @@ export function chooseUserSource(env: Env, sections: AwsSections): Source | null
   if (env['AWS_PROFILE'] && profile === undefined)
     throw refusal(
       `the profile "${name}"`,
-      'it is not in ~/.aws/config or ~/.aws/credentials; correct or unset AWS_PROFILE',
+      `it is not in ${showFileName(env['AWS_CONFIG_FILE'] || '~/.aws/config')} or ${showFileName(env['AWS_SHARED_CREDENTIALS_FILE'] || '~/.aws/credentials')}; correct or unset AWS_PROFILE`,
     );
   return chooseFromProfile(env, sections, name, []);
 }
