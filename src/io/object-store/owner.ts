@@ -13,7 +13,7 @@ import { storeRefusedError } from './store-errors.ts';
  */
 export async function requireStoreOwner(store: ObjectStore, prefix: string): Promise<void> {
   if (!(store instanceof DirectoryStore)) return;
-  // The group gets the new files, whoever owns them. A user outside it cannot write at all.
+  // In a shared store, new files are writable by the group, so their owner does not matter.
   const group = await readSharingGroup(store.name).catch(() => null);
   if (group?.mode === 0o070) return;
   const directory = join(store.name, prefix);

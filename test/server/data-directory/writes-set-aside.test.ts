@@ -1,5 +1,5 @@
 // @slow
-// An operator is told of writes that a revert has left only in `aside/`, and can read them.
+// An alarm reports writes that exist only in `aside/` after a revert, and `doozerd read` shows them.
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { until } from '../../support/until.ts';
