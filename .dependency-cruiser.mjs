@@ -55,8 +55,8 @@ const moduleRules = Object.entries(modules).flatMap(([name, { may, npm }]) => [
 const commonRules = [
   rule(
     'drills-and-tools-through-index',
-    'Fire drills and tools must import a module of src/ through its index.ts.',
-    { path: '^(firedrills|tools)/' },
+    'The simulator, the drills and the tools must import a module of src/ through its index.ts.',
+    { path: '^(sim|firedrills|tools)/' },
     { path: '^src/', pathNot: indexes },
   ),
   rule(
@@ -67,8 +67,8 @@ const commonRules = [
   ),
   rule(
     'only-system-folders-use-node-modules',
-    'Pure, types and ported modules must not use Node built-ins for I/O or time: use io/interfaces.',
-    { path: modulesOfKind('pure', 'types', 'ported').map(filesOf) },
+    'The simulator and the pure, types and ported modules must not use Node built-ins for I/O or time: use io/interfaces.',
+    { path: [...modulesOfKind('pure', 'types', 'ported').map(filesOf), '^sim/'] },
     // Checksums, ciphers and compression do no I/O. Randomness comes from io/interfaces.
     { dependencyTypes: ['core'], pathNot: '^(node:)?(crypto|zlib)$' },
   ),
@@ -92,9 +92,9 @@ const commonRules = [
   ),
   rule(
     'src-never-imports-tests',
-    'Published code must not import tests, drills, tools or bin/.',
+    'Published code must not import tests, the simulator, drills, tools or bin/.',
     { path: '^src/' },
-    { path: '^(test|firedrills|tools|bin)/' },
+    { path: '^(test|sim|firedrills|tools|bin)/' },
   ),
   rule(
     'not-to-unresolvable',

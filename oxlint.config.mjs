@@ -49,7 +49,7 @@ export default {
   },
   overrides: [
     {
-      files: ['src/**/*.{ts,tsx}'],
+      files: ['{src,sim}/**/*.{ts,tsx}'],
       rules: { 'max-lines': ['error', { max: 800, skipComments: true }] },
     },
     // An event handler may be asynchronous, because nothing waits for it.
@@ -61,7 +61,7 @@ export default {
     },
     { files: ['firedrills/**/*.ts'], rules: { 'no-console': 'off' } },
     {
-      files: filesOfKind('pure', 'ported'),
+      files: [...filesOfKind('pure', 'ported'), 'sim/**/*.ts'],
       rules: {
         'no-restricted-globals': ['error', ...globalsOfTheSystem],
         'no-restricted-properties': [

@@ -97,7 +97,7 @@ export default defineConfig({
   resolve: {
     alias: [
       {
-        find: /^(?:\.\.\/)+(src|firedrills)\/(?!web\/)(.+)\.ts$/,
+        find: /^(?:\.\.\/)+(src|sim|firedrills)\/(?!web\/|(?:stage|by-hand|scripted-fleet)\.ts)(.+)\.ts$/,
         replacement: `${build}/$1/$2.js`,
       },
       {
@@ -108,7 +108,7 @@ export default defineConfig({
   },
   test: {
     ...layoutsByTier[tier as keyof typeof layoutsByTier],
-    server: { deps: { external: [/\/dist\/(src|lib|firedrills)\//] } },
+    server: { deps: { external: [/\/dist\/(src|sim|lib|firedrills)\//] } },
     // Tests trust only their own CAs, and loading others can triple the start-up time of Node.
     env: { ...codeCacheEnv, NODE_EXTRA_CA_CERTS: '' },
     globalSetup: ['test/support/build.ts', 'test/support/programs.ts'],

@@ -16,7 +16,7 @@ import { filesUnder, top } from './lib/files.mjs';
 // npm runs `prepare` after it has installed the clone's packages, and again before it packs the clone.
 if (isTemporaryClone && existsSync(join(top, 'dist', '.bundled'))) process.exit(0);
 
-const compiled = ['src', 'firedrills'];
+const compiled = ['src', 'sim', 'firedrills'];
 const outputs = ['.js', '.js.map', '.d.ts'];
 const webSource = 'src/web';
 const webOutput = 'dist/src/server/api/web/ui';

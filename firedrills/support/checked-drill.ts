@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Violation } from '../../src/sim/index.ts';
+import { Violation } from '../../sim/index.ts';
 import { Campaign, type CampaignConfig } from './campaign.ts';
 import { check, localRevMs, type RecordedRun } from './history/check.ts';
 import { readFinalState } from './history/read-finals.ts';

@@ -5,8 +5,8 @@ import {
   ClientHistory,
   type ClientRequest,
   type ClientResponse,
-} from '../../src/sim/history.ts';
-import { Violation } from '../../src/sim/witness.ts';
+} from '../../sim/history.ts';
+import { Violation } from '../../sim/witness.ts';
 
 const hot = '/drill/hot/f0';
 const set = (body: string, guard = -1): ClientRequest => ({ kind: 'set', path: hot, body, guard });

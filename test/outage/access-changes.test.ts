@@ -2,8 +2,8 @@
 // Changes a client's permissions while it follows files. It must end up with what a new call returns.
 import { expect, test } from 'vitest';
 import { z } from 'zod';
+import { clientsAddress } from '../../sim/net/network.ts';
 import { put } from '../../src/client/index.ts';
-import { clientsAddress } from '../../src/sim/net/network.ts';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
 import { SimulatedCluster } from './library/simulated-cluster.ts';
 

@@ -2,8 +2,8 @@
 // Runs transactions through failovers and compactions. A reader must see only states that the cluster had.
 import { expect, test } from 'vitest';
 import { z } from 'zod';
+import { clientsAddress } from '../../sim/net/network.ts';
 import { del, put } from '../../src/client/index.ts';
-import { clientsAddress } from '../../src/sim/net/network.ts';
 import { scale } from '../support/scale.ts';
 import { SimulatedCluster } from './library/simulated-cluster.ts';
 

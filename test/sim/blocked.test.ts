@@ -1,9 +1,9 @@
 // Tests the detection of clusters that cannot elect a leader after losing one during a membership
 // change.
 import { expect, test } from 'vitest';
+import { isBlockedByMembershipChange } from '../../sim/blocked.ts';
+import type { Machine } from '../../sim/machine.ts';
 import type { Membership } from '../../src/base/index.ts';
-import { isBlockedByMembershipChange } from '../../src/sim/blocked.ts';
-import type { Machine } from '../../src/sim/machine.ts';
 import { id, members } from './checkers-support.ts';
 
 /**

@@ -1,17 +1,18 @@
 // A simulated cluster that a test controls step by step. Machines are named by letter, and A
 // bootstraps the cluster.
+
+import { type OldCopy, SimCluster } from '../../sim/cluster.ts';
+import { forEachFile } from '../../sim/disk/directory-tree.ts';
+import { memoryDisk } from '../../sim/disk/memory-disk.ts';
+import type { Machine } from '../../sim/machine.ts';
+import { calmSettings } from '../../sim/net/network.ts';
+import { drawPlan, type RunShape } from '../../sim/plan.ts';
+import { steadyPace } from '../../sim/process.ts';
 import { decodeUtf8, type NodeId } from '../../src/base/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { slotPath } from '../../src/core/paths/index.ts';
 import { listLastWrites, listUnmergedCopies } from '../../src/server/wal/index.ts';
 import { openForReading } from '../../src/server/wal/leftovers.ts';
-import { type OldCopy, SimCluster } from '../../src/sim/cluster.ts';
-import { forEachFile } from '../../src/sim/disk/directory-tree.ts';
-import { memoryDisk } from '../../src/sim/disk/memory-disk.ts';
-import type { Machine } from '../../src/sim/machine.ts';
-import { calmSettings } from '../../src/sim/net/network.ts';
-import { drawPlan, type RunShape } from '../../src/sim/plan.ts';
-import { steadyPace } from '../../src/sim/process.ts';
 import { Stage } from './stage.ts';
 
 export class ScriptedCluster extends Stage {

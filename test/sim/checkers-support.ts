@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
+import { Violation } from '../../sim/witness.ts';
 import { type Membership, type NodeId, nodeId } from '../../src/base/index.ts';
-import { Violation } from '../../src/sim/witness.ts';
 
 /** Returns the node id for a letter: A, B, C, ... */
 export const id = (letter: string): NodeId => nodeId(letter.repeat(16));

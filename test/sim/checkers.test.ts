@@ -1,5 +1,22 @@
 // Violates each rule that no mutant in tools/sim/mutants violates, to show that its checker works.
 import { expect, test } from 'vitest';
+import { ClusterModel } from '../../sim/checkers/cluster-model.ts';
+import { CommandChecker } from '../../sim/checkers/commands.ts';
+import { createCounts } from '../../sim/checkers/counts.ts';
+import { EventTable } from '../../sim/checkers/events.ts';
+import { FeedChecker } from '../../sim/checkers/feed.ts';
+import { LeaseChecker } from '../../sim/checkers/leases.ts';
+import { MembershipChecker } from '../../sim/checkers/membership.ts';
+import { ReferenceModel } from '../../sim/checkers/naive/model.ts';
+import { NaiveTree } from '../../sim/checkers/naive/tree.ts';
+import { NodeModel } from '../../sim/checkers/node-log.ts';
+import { OutcomeChecker } from '../../sim/checkers/outcomes.ts';
+import { ReadChecker } from '../../sim/checkers/reads.ts';
+import { SeenEntries } from '../../sim/checkers/seen-entries.ts';
+import { StartHistory } from '../../sim/checkers/start-history.ts';
+import { StateChecker } from '../../sim/checkers/states.ts';
+import { WriteChecker } from '../../sim/checkers/writes.ts';
+import { ClientHistory } from '../../sim/history.ts';
 import {
   bootNumber,
   clusterId,
@@ -12,23 +29,6 @@ import {
 import { path } from '../../src/core/paths/index.ts';
 import type { Entry } from '../../src/core/raft/index.ts';
 import { emptyTree, noAuthorship } from '../../src/core/tree/index.ts';
-import { ClusterModel } from '../../src/sim/checkers/cluster-model.ts';
-import { CommandChecker } from '../../src/sim/checkers/commands.ts';
-import { createCounts } from '../../src/sim/checkers/counts.ts';
-import { EventTable } from '../../src/sim/checkers/events.ts';
-import { FeedChecker } from '../../src/sim/checkers/feed.ts';
-import { LeaseChecker } from '../../src/sim/checkers/leases.ts';
-import { MembershipChecker } from '../../src/sim/checkers/membership.ts';
-import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
-import { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
-import { NodeModel } from '../../src/sim/checkers/node-log.ts';
-import { OutcomeChecker } from '../../src/sim/checkers/outcomes.ts';
-import { ReadChecker } from '../../src/sim/checkers/reads.ts';
-import { SeenEntries } from '../../src/sim/checkers/seen-entries.ts';
-import { StartHistory } from '../../src/sim/checkers/start-history.ts';
-import { StateChecker } from '../../src/sim/checkers/states.ts';
-import { WriteChecker } from '../../src/sim/checkers/writes.ts';
-import { ClientHistory } from '../../src/sim/history.ts';
 import { envelopeOf } from '../support/envelope.ts';
 import { expectViolation, id, members } from './checkers-support.ts';
 

@@ -1,9 +1,9 @@
 // @slow
 // Tests that the simulator destroys no more durable data than the other machines can repair.
 import { expect, test } from 'vitest';
+import { corrupt } from '../../sim/faults/corrupt.ts';
+import { overrule } from '../../sim/faults/overrule.ts';
 import { slotPath } from '../../src/core/paths/index.ts';
-import { corrupt } from '../../src/sim/faults/corrupt.ts';
-import { overrule } from '../../src/sim/faults/overrule.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const tryCorrupt = (script: ScriptedCluster) => corrupt(script.cluster, () => 'nothing');

@@ -1,11 +1,12 @@
 // A simulated disk with one process at a time, for tests that issue operations one by one.
+
+import { forEachFile } from '../../sim/disk/directory-tree.ts';
+import { SimDisk } from '../../sim/disk/disk.ts';
+import { FileImage } from '../../sim/disk/image.ts';
+import { MountedDisk } from '../../sim/disk/mounted.ts';
+import type { SimProcess } from '../../sim/process.ts';
 import { decodeUtf8, must, utf8 } from '../../src/base/index.ts';
 import type { Disk, DiskFile } from '../../src/io/interfaces/index.ts';
-import { forEachFile } from '../../src/sim/disk/directory-tree.ts';
-import { SimDisk } from '../../src/sim/disk/disk.ts';
-import { FileImage } from '../../src/sim/disk/image.ts';
-import { MountedDisk } from '../../src/sim/disk/mounted.ts';
-import type { SimProcess } from '../../src/sim/process.ts';
 import { rejectUnknownOptions } from '../support/options.ts';
 import { Stage } from './stage.ts';
 

@@ -1,7 +1,7 @@
 // @slow
 import { describe, expect, test } from 'vitest';
+import { flipBit, loseDirectoryEntry, truncateSnapshot } from '../../sim/disk/damage.ts';
 import { must } from '../../src/base/index.ts';
-import { flipBit, loseDirectoryEntry, truncateSnapshot } from '../../src/sim/disk/damage.ts';
 import { DiskBench, filled, sector } from './disk-bench.ts';
 
 describe('damage to durable data', () => {

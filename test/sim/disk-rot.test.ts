@@ -6,8 +6,8 @@ import {
   loseDirectoryEntry,
   loseSector,
   truncateSnapshot,
-} from '../../src/sim/disk/damage.ts';
-import { forEachFile } from '../../src/sim/disk/directory-tree.ts';
+} from '../../sim/disk/damage.ts';
+import { forEachFile } from '../../sim/disk/directory-tree.ts';
 import { isNightly, scale } from '../support/scale.ts';
 import { WalModel } from './wal-model.ts';
 

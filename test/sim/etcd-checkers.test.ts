@@ -1,7 +1,7 @@
 // Feeds the etcd checkers a fixed log and wrong observations, to show that each rule can fail.
 import { expect, test } from 'vitest';
+import { EtcdChecker } from '../../sim/etcd/checker.ts';
 import { utf8 } from '../../src/base/index.ts';
-import { EtcdChecker } from '../../src/sim/etcd/checker.ts';
 import { EtcdDriver, put, txn } from '../core/tree/etcd/support.ts';
 
 const request = (beganMs, endedMs, body, answer, outcome = 'answered') => ({

@@ -1,7 +1,7 @@
 // Counts the timers of an idle node, because its wake-ups are most of its CPU time.
 import { expect, test, vi } from 'vitest';
+import { SimProcess } from '../../sim/process.ts';
 import { defaultTiming } from '../../src/server/node/index.ts';
-import { SimProcess } from '../../src/sim/process.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const ticksPerMinute = 600;

@@ -1,7 +1,7 @@
 // @slow
 // `npm run sim -- --images` runs hundreds more.
 import { expect, test } from 'vitest';
-import { ImageRun } from '../../src/sim/index.ts';
+import { ImageRun } from '../../sim/index.ts';
 import { drive } from '../../tools/sim/drive.mjs';
 
 test('machines that return to their snapshots repeat no key, and report the truth', async () => {

@@ -1,10 +1,10 @@
 // @slow
 // After a revert, each acknowledged write is in the cluster, or in a copy that raises the alarm.
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { proposeWrites } from '../../sim/faults/cut-off.ts';
 import { limits } from '../../src/base/index.ts';
 import { Node } from '../../src/server/node/index.ts';
 import { RollbackDetector } from '../../src/server/node/integrity/rollback-detector.ts';
-import { proposeWrites } from '../../src/sim/faults/cut-off.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 afterEach(() => vi.restoreAllMocks());

@@ -2,14 +2,14 @@
 // Reads without a barrier on nodes that have restarted, or have no data yet.
 
 import { expect, test, vi } from 'vitest';
+import { flipTailBit } from '../../sim/disk/damage.ts';
+import type { Machine } from '../../sim/machine.ts';
+import { createSimDial } from '../../sim/net/dial.ts';
+import { createReplica } from '../../sim/replicas.ts';
 import { decodeUtf8 } from '../../src/base/index.ts';
 import { Client } from '../../src/client/index.ts';
 import { path, rootPath } from '../../src/core/paths/index.ts';
 import type { Command } from '../../src/core/tree/index.ts';
-import { flipTailBit } from '../../src/sim/disk/damage.ts';
-import type { Machine } from '../../src/sim/machine.ts';
-import { createSimDial } from '../../src/sim/net/dial.ts';
-import { createReplica } from '../../src/sim/replicas.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const local = { local: true } as const;

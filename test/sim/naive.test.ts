@@ -2,6 +2,10 @@
 // for random commands.
 
 import { expect, test } from 'vitest';
+import { matchesPartially } from '../../sim/checkers/matches-partially.ts';
+import { ReferenceModel } from '../../sim/checkers/naive/model.ts';
+import { listQuotas } from '../../sim/checkers/naive/quotas.ts';
+import type { NaiveTree } from '../../sim/checkers/naive/tree.ts';
 import {
   bootNumber,
   clusterTime,
@@ -33,10 +37,6 @@ import {
   type Write,
   walk,
 } from '../../src/core/tree/index.ts';
-import { matchesPartially } from '../../src/sim/checkers/matches-partially.ts';
-import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
-import { listQuotas } from '../../src/sim/checkers/naive/quotas.ts';
-import type { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
 import { scale } from '../support/scale.ts';
 import { id } from './checkers-support.ts';
 

@@ -5,7 +5,7 @@ import {
   type PartitionShape,
   partitionPatterns,
   splitPartition,
-} from '../../src/sim/net/shapes.ts';
+} from '../../sim/net/shapes.ts';
 
 const five = ['a', 'b', 'c', 'd', 'e'];
 

@@ -1,14 +1,14 @@
 // Tests that the simulated network is as harsh as a real one, and that members that moved
 // reconnect.
 import { describe, expect, test } from 'vitest';
+import { createSimDial } from '../../sim/net/dial.ts';
+import { SimLinks } from '../../sim/net/links.ts';
+import { SimNet } from '../../sim/net/net.ts';
+import { calmSettings } from '../../sim/net/network.ts';
+import type { SimProcess } from '../../sim/process.ts';
 import { type BootNumber, limits, type NodeId, noBytes } from '../../src/base/index.ts';
 import type { Logger } from '../../src/io/interfaces/index.ts';
 import type { PeerFrame } from '../../src/protocol/index.ts';
-import { createSimDial } from '../../src/sim/net/dial.ts';
-import { SimLinks } from '../../src/sim/net/links.ts';
-import { SimNet } from '../../src/sim/net/net.ts';
-import { calmSettings } from '../../src/sim/net/network.ts';
-import type { SimProcess } from '../../src/sim/process.ts';
 import { id } from './checkers-support.ts';
 import { Stage } from './stage.ts';
 

@@ -1,8 +1,8 @@
 // @slow
 // Tests members that are rolled back to an outdated copy of their data directory.
 import { describe, expect, test, vi } from 'vitest';
+import type { OldCopy } from '../../sim/cluster.ts';
 import { limits, type NodeId } from '../../src/base/index.ts';
-import type { OldCopy } from '../../src/sim/cluster.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 /**

@@ -1,7 +1,7 @@
 // @slow
 // `npm run sim -- --repair` runs thousands more.
 import { expect, test } from 'vitest';
-import { RepairRun } from '../../src/sim/index.ts';
+import { RepairRun } from '../../sim/index.ts';
 import { drive } from '../../tools/sim/drive.mjs';
 
 test('a run without an operator passes, and is identical for the same seed', async () => {

@@ -10,7 +10,7 @@ import {
   type RunOutcome,
   shrink,
   toFullSubset,
-} from '../../src/sim/index.ts';
+} from '../../sim/index.ts';
 import { scale } from '../support/scale.ts';
 
 /** Drives a run to its end, as `tools/sim/drive.mjs` does. */

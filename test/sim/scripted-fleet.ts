@@ -1,5 +1,5 @@
 // Simulated machines behind one name, which a test controls step by step.
-import { Fleet } from '../../src/sim/repair/fleet.ts';
+import { Fleet } from '../../sim/repair/fleet.ts';
 import { Stage } from './stage.ts';
 
 export class ScriptedFleet extends Stage {

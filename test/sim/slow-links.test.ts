@@ -1,10 +1,10 @@
 // @slow
 // Members and clients behind links with little bandwidth.
 import { expect, test } from 'vitest';
+import { proposeWrites } from '../../sim/faults/cut-off.ts';
+import { checkSlowLink } from '../../sim/faults/slow-links.ts';
+import { calmSettings, clientsAddress } from '../../sim/net/network.ts';
 import { limits } from '../../src/base/index.ts';
-import { proposeWrites } from '../../src/sim/faults/cut-off.ts';
-import { checkSlowLink } from '../../src/sim/faults/slow-links.ts';
-import { calmSettings, clientsAddress } from '../../src/sim/net/network.ts';
 import { pickColumns } from '../support/scale.ts';
 import { ScriptedCluster } from './by-hand.ts';
 

@@ -1,6 +1,6 @@
 // A simulated world with a driver, for tests.
-import { SimProcess } from '../../src/sim/process.ts';
-import { World } from '../../src/sim/world.ts';
+import { SimProcess } from '../../sim/process.ts';
+import { World } from '../../sim/world.ts';
 
 export class Stage {
   readonly world: World;

@@ -1,6 +1,6 @@
 // `npm run sim -- --supervised` runs thousands more.
 import { expect, test } from 'vitest';
-import { SupervisedRun } from '../../src/sim/index.ts';
+import { SupervisedRun } from '../../sim/index.ts';
 import { drive } from '../../tools/sim/drive.mjs';
 
 test('a supervised run passes, and is identical for the same seed', async () => {

@@ -3,7 +3,7 @@
 // runs hundreds more.
 
 import { expect, test } from 'vitest';
-import { drawPlan, Run, type RunOutcome } from '../../src/sim/index.ts';
+import { drawPlan, Run, type RunOutcome } from '../../sim/index.ts';
 import { scale } from '../support/scale.ts';
 
 function runSeed(seed: number, lines: string[]): Promise<RunOutcome> {

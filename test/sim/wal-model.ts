@@ -1,6 +1,10 @@
 // Runs a write-ahead log on a simulated disk and checks what it recovers. Acknowledged saves must
 // survive. A save in flight may survive as any prefix that the write order allows.
 import { expect } from 'vitest';
+import { SimDisk } from '../../sim/disk/disk.ts';
+import { MountedDisk } from '../../sim/disk/mounted.ts';
+import { SimProcess } from '../../sim/process.ts';
+import { World } from '../../sim/world.ts';
 import {
   ClusterError,
   createPrng,
@@ -13,10 +17,6 @@ import type { Entry, HardState, PersistRequest, Position } from '../../src/core/
 import type { RecoveredState } from '../../src/io/interfaces/index.ts';
 import { decodeEntry } from '../../src/protocol/index.ts';
 import type { Wal } from '../../src/server/wal/index.ts';
-import { SimDisk } from '../../src/sim/disk/disk.ts';
-import { MountedDisk } from '../../src/sim/disk/mounted.ts';
-import { SimProcess } from '../../src/sim/process.ts';
-import { World } from '../../src/sim/world.ts';
 import {
   at,
   entry,

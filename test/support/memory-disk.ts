@@ -1,8 +1,9 @@
 // The disk in memory, and the usual outcomes of a power cut on it.
-import type { Prng } from '../../src/base/index.ts';
-import type { Survival } from '../../src/sim/disk/image.ts';
 
-export { type MemoryDisk, memoryDisk } from '../../src/sim/disk/memory-disk.ts';
+import type { Survival } from '../../sim/disk/image.ts';
+import type { Prng } from '../../src/base/index.ts';
+
+export { type MemoryDisk, memoryDisk } from '../../sim/disk/memory-disk.ts';
 export type { Survival };
 
 export const allKept: Survival = () => 'kept';

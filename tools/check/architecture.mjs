@@ -9,7 +9,7 @@ import { areas, entryPoints, moduleOf, modules, modulesOfKind } from '../lib/arc
 import { filesUnder, top } from '../lib/files.mjs';
 
 process.chdir(top);
-const folders = ['src', 'bin', 'firedrills', 'tools'];
+const folders = ['src', 'bin', 'sim', 'firedrills', 'tools'];
 const sources = folders.flatMap((folder) => filesUnder(folder, '.ts', '.tsx', '.js', '.mjs'));
 
 const { forbidden, options } = config;

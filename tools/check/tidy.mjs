@@ -6,7 +6,7 @@ import { filesUnder, top } from '../lib/files.mjs';
 const directoryFilesMax = 35;
 
 const faults = [];
-const code = ['src', 'test', 'firedrills', 'tools'].flatMap((folder) =>
+const code = ['src', 'test', 'sim', 'firedrills', 'tools'].flatMap((folder) =>
   filesUnder(folder, '.ts', '.tsx', '.mjs', '.js'),
 );
 

@@ -68,7 +68,6 @@ export const modules = {
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml', 'pino', 'koffi'] },
   web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'server/api/web'], npm: ['@bufbuild/protobuf', 'preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
-  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/async', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values', 'server/wal', 'agent/run-state', 'agent/run-loop'], npm: [] },
 };
 
 /** The top-level directories of src/, each with the other areas that it may import. */
@@ -82,7 +81,6 @@ export const areas = {
   agent: ['base', 'core', 'protocol', 'io', 'client'],
   cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
   web: ['base', 'core', 'server'],
-  sim: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
 };
 
 const names = Object.keys(modules);

@@ -5,7 +5,7 @@ import { top } from '../lib/files.mjs';
 
 /** Loads the simulator from a build, which may be a mutated copy. */
 export async function load(dist) {
-  return { sim: await import(pathToFileURL(join(resolve(top, dist), 'src/sim/index.js')).href) };
+  return { sim: await import(pathToFileURL(join(resolve(top, dist), 'sim/index.js')).href) };
 }
 
 // Node drains microtasks between immediates, so a whole batch of steps needs only one event loop

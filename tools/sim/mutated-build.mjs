@@ -31,7 +31,7 @@ export class MutatedBuild {
 
   constructor(dist) {
     const filter = (path) => !/\.(map|d\.ts)$/.test(path);
-    for (const name of ['src', 'firedrills', 'package.json'])
+    for (const name of ['src', 'sim', 'firedrills', 'package.json'])
       cpSync(resolve(top, dist, name), join(this.folder, name), { recursive: true, filter });
   }
 

@@ -1,5 +1,3 @@
-import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
-import type { Path } from '../../../src/core/paths/index.ts';
 import {
   type ClientEvent,
   type ClientHistory,
@@ -14,7 +12,9 @@ import {
   OutcomeChecker,
   Violation,
   WriteChecker,
-} from '../../../src/sim/index.ts';
+} from '../../../sim/index.ts';
+import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
+import type { Path } from '../../../src/core/paths/index.ts';
 import type { FinalState } from './read-finals.ts';
 
 /** Only the drill writes below this directory. */

@@ -1,5 +1,3 @@
-import { ClusterError } from '../../../src/client/connect/index.ts';
-import { doozerErrors } from '../../../src/protocol/legacy/index.ts';
 import {
   type ClientRequest,
   type ClientResponse,
@@ -7,7 +5,9 @@ import {
   legacyToClientResponse,
   toLegacyRequest,
   toUnansweredResponse,
-} from '../../../src/sim/index.ts';
+} from '../../../sim/index.ts';
+import { ClusterError } from '../../../src/client/connect/index.ts';
+import { doozerErrors } from '../../../src/protocol/legacy/index.ts';
 import { DoozerClient } from '../doozer-client.ts';
 import { pause } from '../wait.ts';
 

@@ -1,10 +1,3 @@
-import { createPrng, type Prng } from '../../../src/base/index.ts';
-import {
-  type Client,
-  ClusterError,
-  connect,
-  oldestRevision,
-} from '../../../src/client/connect/index.ts';
 import {
   type ClientEvent,
   type ClientRequest,
@@ -13,7 +6,14 @@ import {
   performRequest,
   toObservedEvent,
   type WatchRecord,
-} from '../../../src/sim/index.ts';
+} from '../../../sim/index.ts';
+import { createPrng, type Prng } from '../../../src/base/index.ts';
+import {
+  type Client,
+  ClusterError,
+  connect,
+  oldestRevision,
+} from '../../../src/client/connect/index.ts';
 import { pause } from '../wait.ts';
 import { FailoverLegacyClient } from './failover-legacy-client.ts';
 import type { Recorder } from './recorder.ts';

@@ -1,3 +1,4 @@
+import { type ClientEvent, toObservedEvent } from '../../../sim/index.ts';
 import { decodeUtf8 } from '../../../src/base/index.ts';
 import {
   type Client,
@@ -5,7 +6,6 @@ import {
   connect,
   oldestRevision,
 } from '../../../src/client/connect/index.ts';
-import { type ClientEvent, toObservedEvent } from '../../../src/sim/index.ts';
 
 /** The history and files of one node at the end of a drill. */
 export type FinalState = {

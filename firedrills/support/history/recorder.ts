@@ -3,7 +3,7 @@ import {
   type ClientRequest,
   type ClientResponse,
   errorToClientResponse,
-} from '../../../src/sim/index.ts';
+} from '../../../sim/index.ts';
 import { nowMs } from '../wait.ts';
 
 /**

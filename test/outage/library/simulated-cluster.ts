@@ -1,12 +1,13 @@
 // Three whole nodes and any number of clients on simulated time.
+
+import { SimDisk } from '../../../sim/disk/disk.ts';
+import { MountedDisk } from '../../../sim/disk/mounted.ts';
+import { Machine } from '../../../sim/machine.ts';
+import { createSimDial } from '../../../sim/net/dial.ts';
+import { SimNet } from '../../../sim/net/net.ts';
+import { clientsAddress } from '../../../sim/net/network.ts';
 import { Client, type ClientOptions } from '../../../src/client/index.ts';
 import { startEpoch } from '../../../src/server/lifecycle/index.ts';
-import { SimDisk } from '../../../src/sim/disk/disk.ts';
-import { MountedDisk } from '../../../src/sim/disk/mounted.ts';
-import { Machine } from '../../../src/sim/machine.ts';
-import { createSimDial } from '../../../src/sim/net/dial.ts';
-import { SimNet } from '../../../src/sim/net/net.ts';
-import { clientsAddress } from '../../../src/sim/net/network.ts';
 import { sha256 } from '../../server/api/rpc/support/accounts.ts';
 import { silentLogger } from '../../server/api/rpc/support/silent.ts';
 import { Stage } from '../../sim/stage.ts';

@@ -2,13 +2,13 @@
 // Damages every kind of file in a data directory, on simulated machines.
 
 import { describe, expect, test } from 'vitest';
+import type { Machine } from '../../../sim/machine.ts';
 import { utf8 } from '../../../src/base/index.ts';
 import { emptyRevertRecord } from '../../../src/protocol/index.ts';
 import { encodeConflict } from '../../../src/server/wal/conflict.ts';
 import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { IntentFile } from '../../../src/server/wal/intent.ts';
 import { wrapRevertRecord } from '../../../src/server/wal/starts.ts';
-import type { Machine } from '../../../src/sim/machine.ts';
 import { pickColumns, pickShare } from '../../support/scale.ts';
 import { expectKnownKinds, type FileKind, faults, fileKinds } from './file-kinds.ts';
 import { addressAt, reserveBytes, Site, scrubIntervalMs } from './site.ts';

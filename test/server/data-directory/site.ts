@@ -1,6 +1,17 @@
 // Simulated machines that stay down when their node exits, and an operator who reads its advice.
 
 import { expect } from 'vitest';
+import { CopyOnWriteSpace } from '../../../sim/disk/copy-on-write.ts';
+import { forEachFile } from '../../../sim/disk/directory-tree.ts';
+import { SimDisk } from '../../../sim/disk/disk.ts';
+import { FileImage } from '../../../sim/disk/image.ts';
+import { MountedDisk } from '../../../sim/disk/mounted.ts';
+import { restoreManually } from '../../../sim/faults/manual-restore.ts';
+import { Machine } from '../../../sim/machine.ts';
+import { connectClient } from '../../../sim/net/connect-client.ts';
+import { SimNet } from '../../../sim/net/net.ts';
+import { steadyPace } from '../../../sim/process.ts';
+import { SimStore } from '../../../sim/store.ts';
 import { concatBytes, utf8 } from '../../../src/base/index.ts';
 import type { Client } from '../../../src/client/index.ts';
 import { slotPath } from '../../../src/core/paths/index.ts';
@@ -13,17 +24,6 @@ import {
   startEpoch,
 } from '../../../src/server/lifecycle/index.ts';
 import { checkDataDir, type DataDirReport } from '../../../src/server/wal/index.ts';
-import { CopyOnWriteSpace } from '../../../src/sim/disk/copy-on-write.ts';
-import { forEachFile } from '../../../src/sim/disk/directory-tree.ts';
-import { SimDisk } from '../../../src/sim/disk/disk.ts';
-import { FileImage } from '../../../src/sim/disk/image.ts';
-import { MountedDisk } from '../../../src/sim/disk/mounted.ts';
-import { restoreManually } from '../../../src/sim/faults/manual-restore.ts';
-import { Machine } from '../../../src/sim/machine.ts';
-import { connectClient } from '../../../src/sim/net/connect-client.ts';
-import { SimNet } from '../../../src/sim/net/net.ts';
-import { steadyPace } from '../../../src/sim/process.ts';
-import { SimStore } from '../../../src/sim/store.ts';
 import { Stage } from '../../sim/stage.ts';
 import { type FileKind, faults, selectFiles } from './file-kinds.ts';
 

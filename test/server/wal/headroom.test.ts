@@ -1,9 +1,9 @@
 // @slow
 // A full copy-on-write disk, on which overwriting a preallocated file needs free space.
 import { describe, expect, test } from 'vitest';
+import { CopyOnWriteSpace } from '../../../sim/disk/copy-on-write.ts';
 import { isDiskFull, limits, utf8 } from '../../../src/base/index.ts';
 import { openWal, type Wal } from '../../../src/server/wal/index.ts';
-import { CopyOnWriteSpace } from '../../../src/sim/disk/copy-on-write.ts';
 import { DiskBench } from '../../sim/disk-bench.ts';
 import {
   entry,

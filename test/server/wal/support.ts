@@ -1,3 +1,4 @@
+import { createDiskError } from '../../../sim/disk/failure.ts';
 import {
   clusterTime,
   decodeUtf8,
@@ -23,7 +24,6 @@ import type {
   SnapshotStore,
 } from '../../../src/io/interfaces/index.ts';
 import { type Identity, openWal, type Wal } from '../../../src/server/wal/index.ts';
-import { createDiskError } from '../../../src/sim/disk/failure.ts';
 import { type MemoryDisk, memoryDisk } from '../../support/memory-disk.ts';
 
 export const me: NodeId = nodeId('NODEAAAAAAAAAAAA');

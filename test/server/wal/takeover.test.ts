@@ -2,8 +2,8 @@ import { closeSync, fstatSync, mkdtempSync, openSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { createDiskError } from '../../../sim/disk/failure.ts';
 import { openDisk } from '../../../src/io/system/index.ts';
-import { createDiskError } from '../../../src/sim/disk/failure.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import {
   createWal,

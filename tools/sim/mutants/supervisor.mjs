@@ -11,7 +11,7 @@ const bugs = [
   {
     id: 'lease-needs-supervisor',
     bug: 'only the supervisor stops a program whose lease runs out',
-    file: 'src/sim/supervised/host.js',
+    file: 'sim/supervised/host.js',
     edits: [['this.#killAtMs = killAtMs;', 'this.#killAtMs = null;']],
   },
   {

@@ -1,3 +1,3 @@
-import { createMemoryObjectStore as storeInMemory } from '../../../../src/sim/memory-store.ts';
+import { createMemoryObjectStore as storeInMemory } from '../../../../sim/memory-store.ts';
 
 export const memoryStore = (clock: () => number = Date.now) => storeInMemory(clock);

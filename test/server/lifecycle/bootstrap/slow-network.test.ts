@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { calmSettings } from '../../../../sim/net/network.ts';
 import { ClusterError, limits } from '../../../../src/base/index.ts';
 import { Patience } from '../../../../src/server/lifecycle/patience.ts';
 import { withGrowingTimeout } from '../../../../src/server/lifecycle/query.ts';
-import { calmSettings } from '../../../../src/sim/net/network.ts';
 import { ScriptedFleet } from '../../../sim/scripted-fleet.ts';
 
 // A simulated connection has no TLS, so it needs a longer round trip to take as long as a real one.

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { createReplica } from '../../../../sim/replicas.ts';
 import { EtcdEnabler } from '../../../../src/server/autopilot/index.ts';
 import { ReplicaInstance } from '../../../../src/server/lifecycle/index.ts';
-import { createReplica } from '../../../../src/sim/replicas.ts';
 import { ScriptedCluster } from '../../../sim/by-hand.ts';
 
 test('a replica that halts stops trying to enable the etcd API', async () => {

@@ -1,8 +1,8 @@
 // @slow
 import { expect, test } from 'vitest';
+import { createReplica } from '../../../../sim/replicas.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { readReplicaRecords } from '../../../../src/server/api/rpc/index.ts';
-import { createReplica } from '../../../../src/sim/replicas.ts';
 import { ScriptedCluster } from '../../../sim/by-hand.ts';
 
 async function setUp() {

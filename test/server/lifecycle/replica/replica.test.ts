@@ -1,5 +1,9 @@
 // Replicas: nodes that read the log without being members.
 import { describe, expect, test, vi } from 'vitest';
+import type { Machine } from '../../../../sim/machine.ts';
+import { createSimDial } from '../../../../sim/net/dial.ts';
+import { SimProcess } from '../../../../sim/process.ts';
+import { createReplica } from '../../../../sim/replicas.ts';
 import {
   type ClusterError,
   createPrng,
@@ -12,10 +16,6 @@ import { path } from '../../../../src/core/paths/index.ts';
 import { leaseKey } from '../../../../src/core/tree/index.ts';
 import { listObstacles } from '../../../../src/server/api/rpc/common/obstacles.ts';
 import { Feed, type FeedChunk } from '../../../../src/server/node/reads/feed.ts';
-import type { Machine } from '../../../../src/sim/machine.ts';
-import { createSimDial } from '../../../../src/sim/net/dial.ts';
-import { SimProcess } from '../../../../src/sim/process.ts';
-import { createReplica } from '../../../../src/sim/replicas.ts';
 import { ScriptedCluster } from '../../../sim/by-hand.ts';
 
 function clientAt(

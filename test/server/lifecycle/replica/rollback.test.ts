@@ -1,9 +1,9 @@
 // @slow
 // A running replica whose voters are all put back from older copies of their data directories.
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { createSimDial } from '../../../../sim/net/dial.ts';
+import { createReplica } from '../../../../sim/replicas.ts';
 import { Client } from '../../../../src/client/index.ts';
-import { createSimDial } from '../../../../src/sim/net/dial.ts';
-import { createReplica } from '../../../../src/sim/replicas.ts';
 import { ScriptedCluster } from '../../../sim/by-hand.ts';
 
 async function startReplica(script: ScriptedCluster, name: string, attach: string[]) {

@@ -1,0 +1,66 @@
+// The reference model of directory quotas. It keeps no totals, and counts the files each time.
+import { decodeUtf8 } from '../../../src/base/index.ts';
+import type { NaiveTree } from './tree.ts';
+
+export type QuotaMaximums = {
+  readonly path: string;
+  readonly filesMax: number | null;
+  readonly bytesMax: number | null;
+};
+
+export type NaiveQuota = QuotaMaximums & { readonly files: number; readonly bytes: number };
+
+export type FileSize = readonly [path: string, valueBytes: number];
+
+const bytesPerFile = 400;
+
+/** Returns the directory whose quota the file at `path` sets, or `null`. */
+export function parseQuotaPath(path: string): string | null {
+  const match = /^\/ctl\/quota(\/.*)?\/\.quota$/.exec(path);
+  return match && (match[1] ?? '/');
+}
+
+/** Returns nothing unless `path` is a quota's file. */
+export function parseQuotaFile(path: string, file: { readonly body: Uint8Array }): QuotaMaximums[] {
+  const directory = parseQuotaPath(path);
+  if (directory === null) return [];
+  const { files = null, bytes = null } = JSON.parse(decodeUtf8(file.body));
+  return [{ path: directory, filesMax: files, bytesMax: bytes }];
+}
+
+export function measureQuota(quota: QuotaMaximums, all: readonly FileSize[]): NaiveQuota {
+  const prefix = quota.path === '/' ? '/' : `${quota.path}/`;
+  const counted = all.filter(
+    ([path]) => path.startsWith(prefix) && !`${path}/`.startsWith('/ctl/'),
+  );
+  const bytes = counted.reduce(
+    (sum, [path, length]) => sum + bytesPerFile + path.length + length,
+    0,
+  );
+  return { ...quota, files: counted.length, bytes };
+}
+
+/** Returns true if the directory has grown in a measure in which it is now beyond its quota. */
+export const isGrowthRefused = (before: NaiveQuota, after: NaiveQuota): boolean =>
+  after.files > Math.max(before.files, after.filesMax ?? Infinity) ||
+  after.bytes > Math.max(before.bytes, after.bytesMax ?? Infinity);
+
+const measureAt = (tree: NaiveTree, quota: QuotaMaximums, revision: number): NaiveQuota =>
+  measureQuota(
+    quota,
+    tree.filesBelow(quota.path, revision).map(([path, { body }]) => [path, body.length]),
+  );
+
+export const listQuotas = (tree: NaiveTree, revision: number): NaiveQuota[] =>
+  tree
+    .filesBelow('/ctl/quota', revision)
+    .flatMap(([path, file]) => parseQuotaFile(path, file))
+    .map((quota) => measureAt(tree, quota, revision));
+
+/** Returns true if a quota must refuse the last command. */
+export function exceedsQuota(tree: NaiveTree): boolean {
+  const revisionBefore = tree.revision - tree.lastCommandEvents.length;
+  return listQuotas(tree, tree.revision).some((after) =>
+    isGrowthRefused(measureAt(tree, after, revisionBefore), after),
+  );
+}

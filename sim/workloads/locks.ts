@@ -1,0 +1,29 @@
+// The paths and lease lengths of the library's locks. The library's own writes for a lock are not
+// in the request history, so the checkers recognise them by path and lease length.
+import type { Command } from '../../src/core/tree/index.ts';
+
+export const lockDirectories = ['/turns/a', '/turns/b'] as const;
+export const sharedJob = '/turns/job';
+export const shardCount = 7;
+/** Returns the file that only the holder of this lock may write. */
+export const getGuardedPath = (directory: string): string => `/turned${directory}`;
+
+const isLockPath = (path: string | undefined): boolean => path?.startsWith('/turns/') === true;
+
+/** Leases of locks have odd lengths, and leases that clients request directly have even ones. */
+export const lockLeaseMs = (n: number): number => 1001 + 2 * n;
+
+/** Returns true if the library issued this command for a lock. */
+export function isLockCommand(command: Command): boolean {
+  switch (command.kind) {
+    case 'create':
+    case 'enqueue':
+      return isLockPath(command.prefix);
+    case 'transaction':
+      return isLockPath(command.compares[0]?.path);
+    case 'grant':
+      return command.window === 0 && command.lengthMs % 2 === 1;
+    default:
+      return false;
+  }
+}
