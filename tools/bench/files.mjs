@@ -14,8 +14,9 @@ export const benchPath = (n) => `/bench/k${String(n).padStart(7, '0')}`;
  * Writes `count` files of `size` bytes under /bench.
  *
  * @param batch The number of files per transaction, at most 128.
+ * @param toTerms Returns the options of the put of file `n`, for doozer.
  */
-export async function writeFiles({ tools }, cluster, { count, size, batch = 128 }) {
+export async function writeFiles({ tools }, cluster, { count, size, batch = 128, toTerms }) {
   if (cluster.system === 'etcd') {
     const words = { op: 'load', addrs: cluster.addresses[0], keys: count, size, depth: batch };
     const args = Object.entries(words).map(([name, value]) => `${name}=${value}`);
@@ -29,7 +30,10 @@ export async function writeFiles({ tools }, cluster, { count, size, batch = 128 
   const write = async () => {
     while (next < count) {
       const ifTrue = [];
-      while (next < count && ifTrue.length < batch) ifTrue.push(put(benchPath(next++), body));
+      while (next < count && ifTrue.length < batch) {
+        ifTrue.push(put(benchPath(next), body, toTerms?.(next)));
+        next++;
+      }
       await client.transact({ ifTrue }, { timeoutMs: 60_000 });
     }
   };

@@ -9,6 +9,7 @@ import { parseOptions, usage } from './options.mjs';
 import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './processes.mjs';
 import { runCases } from './run.mjs';
 import { readEtcdVersion } from './systems/etcd.mjs';
+import { readRedisVersion } from './systems/redis.mjs';
 import { formatPairedTable, formatTable } from './table.mjs';
 import { installPeers, prepareLoadTools } from './toolchain.mjs';
 
@@ -38,9 +39,16 @@ async function main() {
   process.env.BENCH_DIST = contenders[0].stand.dist;
   await installPeers(options);
   const etcd = options.etcd === null ? null : await readEtcdVersion(options.etcd);
+  const redis = options.redis === null ? null : await readRedisVersion(options.redis);
   const tools = await prepareLoadTools({ scratch, peers: options.peers, load: options.load });
   const selectedCases = selectCases(options, tools);
-  const machine = { cpus: cpus().map(({ model }) => model), node: process.version, etcd, ...began };
+  const machine = {
+    cpus: cpus().map(({ model }) => model),
+    node: process.version,
+    etcd,
+    redis,
+    ...began,
+  };
   const saveResults = (results) => {
     if (options.json === null) return;
     writeFileSync(options.json, `${JSON.stringify({ machine, options, results }, null, 1)}\n`);
@@ -53,6 +61,7 @@ async function main() {
     `load generators: ${loads.join(', ')}; load average before the run: ${began.load[0].toFixed(2)}`,
   );
   if (etcd !== null) console.log(`etcd version: ${etcd}`);
+  if (redis !== null) console.log(`Redis version: ${redis}`);
   if (results.some(({ faults }) => Object.values(faults).flat().length > 0)) process.exitCode = 1;
 }
 
@@ -66,11 +75,15 @@ function selectCases(options, tools) {
   });
 }
 
-function createContenders({ builds, peers, etcd }, scratch) {
+function createContenders({ builds, peers, etcd, redis }, scratch) {
   const ours = builds.map(({ name, folder, nodeArgs, env }) => ({
     ...{ name, system: 'doozer', nodeArgs, env },
     stand: copyBuild(scratch, folder ?? join(top, 'dist'), name),
   }));
-  const others = [...(etcd === null ? [] : ['etcd']), ...(peers ? ['zookeeper'] : [])];
+  const others = [
+    ...(etcd === null ? [] : ['etcd']),
+    ...(peers ? ['zookeeper'] : []),
+    ...(redis === null ? [] : ['redis']),
+  ];
   return [...ours, ...others.map((name) => ({ name, system: name, stand: null }))];
 }

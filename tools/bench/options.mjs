@@ -10,6 +10,7 @@ Runs each case for several rounds on three loopback nodes, with data on disk and
   --secs S            measured seconds per round (default 5)
   --peers             also run etcd and ZooKeeper; installs Debian's packages if they are missing
   --etcd PROGRAM      also run this etcd, such as "etcd" for the one on the PATH; installs what its client needs
+  --redis PROGRAM     also run this Redis in ttl-create, such as "redis-server"; needs Go
   --paired DIST DIST  alternate between two builds, and report B relative to A
   --together          run the loads concurrently; best for comparing "node us" on a busy machine
   --dist FOLDER       measure another build: a built checkout or its dist directory
@@ -30,6 +31,7 @@ const spec = {
   secs: { type: 'string', default: '5' },
   peers: { type: 'boolean', default: false },
   etcd: { type: 'string' },
+  redis: { type: 'string' },
   paired: { type: 'string' },
   together: { type: 'boolean', default: false },
   dist: { type: 'string' },
@@ -72,6 +74,7 @@ export function parseOptions(words, names, groups = {}) {
     builds: parseBuilds(values, positionals),
     peers: values.peers,
     etcd: values.etcd ?? (values.peers ? 'etcd' : null),
+    redis: values.redis ?? null,
     together: values.together,
     load: values.load ?? null,
     json: values.json ?? null,

@@ -1,7 +1,7 @@
 // Formats results as a table with one row per metric of each case.
 import { formatNumber, median, pairedRatio, summary } from './statistics.mjs';
 
-const peers = ['etcd', 'zookeeper'];
+const peers = ['etcd', 'zookeeper', 'redis'];
 /** A load generator that uses more cores than this may itself be the bottleneck. */
 const loadCoresMax = 0.8;
 /** A system is saturated if it serves less of a paced load than this, or most of it from a queue. */
@@ -69,8 +69,8 @@ function formatCell(result, metric, name) {
 }
 
 /**
- * Returns the ratio of medians, or `null` if either is missing. `peer` selects the better of etcd
- * and ZooKeeper.
+ * Returns the ratio of medians, or `null` if either is missing. `peer` selects the best of the
+ * other systems.
  */
 export function ratioTo(result, metric, than) {
   const ours = median(getValues(result, metric, 'doozer'));

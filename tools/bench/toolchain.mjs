@@ -1,4 +1,4 @@
-// Builds the load generators and installs Debian's etcd and ZooKeeper packages, once before any
+// Builds the load generators and installs Debian's packages of the other systems, once before any
 // measurement.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -16,10 +16,12 @@ const fileOf = (name) => fileURLToPath(new URL(name, import.meta.url));
 const has = (command, ...words) => spawnSync(command, words).status === 0;
 
 /** Installs any missing packages, printing the command first. */
-export async function installPeers({ etcd, peers }) {
+export async function installPeers({ etcd, peers, redis }) {
   const packages = [
     ...(etcd === null ? [] : etcdClientPackages),
     ...(etcd === 'etcd' && !has('etcd', '--version') ? ['etcd-server'] : []),
+    ...(redis === null || has('go', 'version') ? [] : ['golang-go']),
+    ...(redis === 'redis-server' && !has(redis, '--version') ? [redis] : []),
     ...(peers ? zooKeeperPackages : []),
   ];
   const isInstalled = (name) => has('dpkg', '-s', name);
@@ -40,7 +42,7 @@ export async function prepareLoadTools({ scratch, peers, load }) {
   const withGo = load !== 'node' && hasGo;
   const withEtcd = hasGo && existsSync(join(goPath, 'src/go.etcd.io/etcd/clientv3'));
   if (load === 'go' && !withGo) throw new Error('--load go requires Go, which is not installed');
-  if (withGo || withEtcd) await buildGo(scratch, 'peerload', withEtcd);
+  if (hasGo) await buildGo(scratch, 'peerload', withEtcd);
   if (peers) await buildJava(scratch);
   return {
     doozer: withGo
@@ -51,6 +53,7 @@ export async function prepareLoadTools({ scratch, peers, load }) {
     dns: { name: 'dns-load (Node)', ...nodeProgram('dns-load') },
     watch: { name: 'watch-load (Node)', ...nodeProgram('watch-load') },
     ...(withEtcd && { etcd: { name: 'peerload (Go)', command: program, words: ['target=etcd'] } }),
+    ...(hasGo && { redis: { name: 'peerload (Go)', command: program, words: ['target=redis'] } }),
     zookeeper: {
       name: 'ZkLoad (Java)',
       command: 'java',

@@ -3,6 +3,7 @@ import { backupCases } from './backup.mjs';
 import { configCase } from './config.mjs';
 import { deleteTreeCase } from './delete-tree.mjs';
 import { etcdApiCases } from './etcd-api.mjs';
+import { expiringCases } from './expiring.mjs';
 import { failoverCases } from './failover.mjs';
 import { gatewayCases } from './gateway.mjs';
 import { growthCases } from './growth.mjs';
@@ -62,6 +63,7 @@ export const cases = [
   ...failoverCases,
   ...largeCases,
   leasesCase,
+  ...expiringCases,
   ...lockCases,
   ...shareCases,
   servicesCase,
@@ -79,6 +81,7 @@ export const cases = [
 
 /** Names that `--cases` accepts for several cases. */
 export const groups = {
+  expiring: expiringCases.map(({ name }) => name),
   limits: limitCases.map(({ name }) => name),
   neighbours: neighbourCases.map(({ name }) => name),
   'etcd-at-scale': [

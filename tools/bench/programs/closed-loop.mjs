@@ -18,6 +18,7 @@ const defaults = {
   patienceMs: '10000',
   bins: '0',
   grouped: '0',
+  ttlSecs: '0',
 };
 
 export const now = () => performance.now();
@@ -118,7 +119,8 @@ class LoadState {
     if (op === 'fill') {
       return this.#filled < keys ? { put: true, key: this.#keyOf(this.#filled++) } : null;
     }
-    const put = op === 'put' || (op === 'mixed' && random() < 0.1);
+    if (op === 'create') return { put: true, key: `/bench/${crypto.randomUUID()}` };
+    const put = op === 'put' || op === 'count' || (op === 'mixed' && random() < 0.1);
     return { put, key: this.#keyOf(Math.floor(random() * keys)) };
   }
 

@@ -9,6 +9,15 @@ const spec = parseLoadArgs(process.argv.slice(2));
 const { depth, size, addrs } = spec;
 const body = new Uint8Array(size).map((_, i) => (i * 31) & 255);
 const timeoutMs = spec.patienceMs;
+const terms = { timeoutMs, ...(spec.ttlSecs > 0 && { ttlMs: spec.ttlSecs * 1000 }) };
+const createTerms = { ...terms, ifAbsent: true };
+
+function write(client, key) {
+  if (spec.op === 'create') return client.set(key, body, createTerms);
+  if (spec.op === 'count')
+    return spec.ttlSecs > 0 ? client.countInWindow(key, 1, terms) : client.count(key, 1, terms);
+  return spec.ttlSecs > 0 ? client.set(key, body, terms) : client.set(key, body, -1, terms);
+}
 
 await closedLoop(spec, async (address) => {
   // List the other nodes too, so that the client can fail over.
@@ -21,7 +30,7 @@ async function runOne(client, loop) {
   for (let next = loop.next(); next !== null; next = loop.next()) {
     const sentMs = now();
     try {
-      if (next.put) await client.set(next.key, body, -1, { timeoutMs });
+      if (next.put) await write(client, next.key);
       else await client.get(next.key, { timeoutMs });
       loop.ok(sentMs);
     } catch (error) {

@@ -1,4 +1,4 @@
-// The cluster interface shared by doozer, etcd and ZooKeeper.
+// The cluster interface shared by doozer and the other systems.
 import { readMemory, sum } from '../kernel.mjs';
 
 export const memberCount = 3;

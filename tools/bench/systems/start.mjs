@@ -1,8 +1,9 @@
-// Starts a cluster for a contender: a doozer build, etcd or ZooKeeper.
+// Starts a cluster for a contender: a doozer build, etcd, ZooKeeper or Redis.
 import { dirname, join } from 'node:path';
 import { nodeEnv } from '../nodes.mjs';
 import { startDoozer } from './doozer.mjs';
 import { startEtcd } from './etcd.mjs';
+import { startRedis } from './redis.mjs';
 import { startZooKeeper } from './zookeeper.mjs';
 
 let started = 0;
@@ -18,6 +19,7 @@ export function startCluster({ contender, scratch, options }, { etcdArgs, ...mor
     return startEtcd({ folder, command: [options.etcd], args: etcdArgs, voters, metrics: true });
   }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
+  if (contender.system === 'redis') return startRedis({ folder, program: options.redis });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
   return startDoozer({
     ...{ ...more, folder, doozerd },

@@ -70,6 +70,11 @@ func (e etcdConn) call(l *load, next request) error {
 	defer cancel()
 	var err error
 	switch {
+	case next.put && l.ttlSecs > 0:
+		var lease *clientv3.LeaseGrantResponse
+		if lease, err = e.c.Grant(ctx, int64(l.ttlSecs)); err == nil {
+			_, err = e.c.Put(ctx, next.key, string(l.value), clientv3.WithLease(lease.ID))
+		}
 	case next.put:
 		_, err = e.c.Put(ctx, next.key, string(l.value))
 	case l.op == "list":

@@ -20,9 +20,9 @@ const errorPause = time.Millisecond
 
 // load holds the parameters and the results of a run.
 type load struct {
-	target   string        // "doozer" or "etcd"
+	target   string        // "doozer", "etcd" or "redis"
 	addrs    []string      // HOST:PORT each; connection i goes to address i modulo their number
-	op       string        // put, get (linearizable), sget (local), mixed (90 gets, 10 puts), fill (each key once), watch and list (etcd)
+	op       string        // put, get (linearizable), sget (local), mixed (90 gets, 10 puts), fill (each key once), create (new keys), watch and list (etcd)
 	clients  int           // connections
 	depth    int           // outstanding requests on each
 	secs     float64       // seconds to measure; 0 measures until stdin closes
@@ -33,9 +33,11 @@ type load struct {
 	gap      time.Duration // the pause before each request
 	bins     bool          // report latencies per 100 ms
 	grouped  bool          // keys start at /bench/group-0000/item-0000, with 1,000 per group
+	ttlSecs  int           // etcd and Redis: the time to live of each written key
 	certs    string        // etcd: the directory with ca.pem, cert.pem and key.pem for mutual TLS
 
 	value     []byte
+	runID     int64 // keeps the new keys of a run apart from those of earlier runs
 	stopped   int32
 	measuring int32
 	errors    int64
@@ -93,6 +95,8 @@ func parseLoad(words []string) (*load, error) {
 			l.patience = time.Duration(whole(value, 1, 3600000)) * time.Millisecond
 		case "gapMs":
 			l.gap = time.Duration(whole(value, 0, 60000)) * time.Millisecond
+		case "ttlSecs":
+			l.ttlSecs = whole(value, 0, 1<<30)
 		case "bins":
 			l.bins = value == "1"
 		case "certs":
@@ -112,6 +116,7 @@ func parseLoad(words []string) (*load, error) {
 	if dialers[l.target] == nil {
 		return nil, fmt.Errorf("this build has no target %q", l.target)
 	}
+	l.runID = time.Now().UnixNano()
 	l.value = make([]byte, l.size)
 	rand.New(rand.NewSource(1)).Read(l.value)
 	return l, nil
@@ -127,7 +132,7 @@ type request struct {
 type generator struct {
 	l         *load
 	r         *rand.Rand
-	key, step int // for fill: the next key and the stride
+	key, step int // for fill and create: the next key and the stride
 }
 
 func (l *load) generator(place, loops int) *generator {
@@ -145,6 +150,10 @@ func (g *generator) next() (request, bool) {
 		return request{put: true, key: g.l.keyOf(key)}, key < g.l.keys
 	}
 	time.Sleep(g.l.gap)
+	if g.l.op == "create" {
+		g.key += g.step
+		return request{put: true, key: fmt.Sprintf("/bench/%016x%020x", g.r.Uint64(), g.l.runID+int64(g.key))}, true
+	}
 	put := g.l.op == "put" || (g.l.op == "mixed" && g.r.Intn(10) == 0)
 	return request{put: put, key: g.l.keyOf(g.r.Intn(g.l.keys))}, true
 }
