@@ -3,9 +3,10 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { codeCacheEnv, filesUnder } from './tools/lib/files.mjs';
 
+const root = RegExp.escape(import.meta.dirname.replaceAll('\\', '/'));
 const tier = process.env['TEST_TIER'] ?? 'full';
-/** `npm run sim:mutants` points this at a copy of the build with a known bug. */
-const build = process.env['TEST_BUILD'] ?? `${import.meta.dirname}/dist`;
+/** Set by `npm run sim:mutants`. */
+const mutantSetup = process.env['MUTANT_FILE'] === undefined ? [] : ['tools/sim/inject-mutant.ts'];
 
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
@@ -92,27 +93,16 @@ if (!Object.hasOwn(layoutsByTier, tier))
   throw new Error(`TEST_TIER is "${tier}"; use one of ${Object.keys(layoutsByTier).join(', ')}`);
 
 export default defineConfig({
-  // Tests load the build from dist, because transforming the source again takes seconds per file
-  // and runs slower. The web view is only built as a bundle, so its modules load from the source.
-  resolve: {
-    alias: [
-      {
-        find: /^(?:\.\.\/)+(src|sim|firedrills)\/(?!web\/|(?:stage|by-hand|scripted-fleet)\.ts)(.+)\.ts$/,
-        replacement: `${build}/$1/$2.js`,
-      },
-      {
-        find: /^(?:\.\.\/)+(base|core\/[\w-]+)\/index\.ts$/,
-        replacement: `${build}/src/$1/index.js`,
-      },
-    ],
-  },
   test: {
     ...layoutsByTier[tier as keyof typeof layoutsByTier],
-    server: { deps: { external: [/\/dist\/(src|sim|lib|firedrills)\//] } },
+    // Node loads these itself, because vitest's transform takes seconds per file and runs slower.
+    server: { deps: { external: [new RegExp(`^${root}/(src|sim|firedrills|dist/lib)/`)] } },
+    forceRerunTriggers: [`${import.meta.dirname}/{src,sim,firedrills}/**`],
+    provide: { unitTests },
     // Tests trust only their own CAs, and loading others can triple the start-up time of Node.
     env: { ...codeCacheEnv, NODE_EXTRA_CA_CERTS: '' },
     globalSetup: ['test/support/build.ts', 'test/support/programs.ts'],
-    setupFiles: ['test/support/setup.ts'],
+    setupFiles: [...mutantSetup, 'test/support/setup.ts'],
     pool: 'forks',
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 300_000,

@@ -1,12 +1,13 @@
-import { fork } from 'node:child_process';
+import { fork, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { CannotRun } from './support/cannot-run.ts';
 import { expectNoBlockingReads } from './support/health.ts';
 import { UsageError } from './support/options.ts';
 import { checkNeeds, type DrillPlan } from './support/plan.ts';
-import { Scratch } from './support/processes.ts';
+import { Scratch, top } from './support/processes.ts';
 import { Reporter, type SummaryRow } from './support/reporter.ts';
 import { nowMs } from './support/wait.ts';
 
@@ -26,7 +27,7 @@ const skippedStatus = 77;
 
 const directory = new URL('.', import.meta.url);
 const names = readdirSync(directory)
-  .filter((name) => existsSync(new URL(`${name}/drill.js`, directory)))
+  .filter((name) => existsSync(new URL(`${name}/drill.ts`, directory)))
   .sort();
 /** Drills mostly wait, so `all` runs this many concurrently. */
 const concurrency = 2;
@@ -43,7 +44,7 @@ const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
 const loadDrill = (name: string): Promise<{ drill: Drill; drillPlan: DrillPlan }> =>
-  import(new URL(`${name}/drill.js`, directory).href);
+  import(new URL(`${name}/drill.ts`, directory).href);
 
 async function runDrill(name: string, argv: readonly string[]): Promise<DrillResult> {
   if (!isChild) process.stdout.write(`\n# ${name}\n`);
@@ -151,6 +152,15 @@ async function groupDrills(): Promise<Record<DrillPlan['inAll'], string[]>> {
   return groups;
 }
 
+/** Rebuilds the programs that the drills start, if the source has changed. An installed package has no build script. */
+function buildPrograms(): void {
+  const script = join(top, 'tools', 'build.mjs');
+  if (!existsSync(script)) return;
+  const { status } = spawnSync(process.execPath, [script, '--progress'], { stdio: 'inherit' });
+  if (status !== 0) process.exit(status ?? 1);
+  process.env['DOOZER_CODE_CACHE'] = join(top, 'dist', 'code-cache');
+}
+
 async function main(selected: string, argv: readonly string[]): Promise<number> {
   const startMs = nowMs();
   const results: Record<DrillResult, number> = { ok: 0, failed: 0, skipped: 0 };
@@ -185,6 +195,7 @@ if (wanted !== 'all' && !names.includes(wanted)) {
   );
   process.exitCode = 2;
 } else {
+  if (!isChild) buildPrograms();
   try {
     // Exit explicitly, because the clients of a failed drill may still be reconnecting.
     process.exit(await main(wanted, words));

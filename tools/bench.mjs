@@ -2,6 +2,5 @@
 // another build. docs/internals/benchmarks.md describes each case.
 import { ensureBuilt } from './lib/ensure.mjs';
 
-// The benchmark starts processes with this checkout's compiled rig, whichever build it measures.
 await ensureBuilt();
 await import('./bench/main.mjs');

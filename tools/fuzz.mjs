@@ -1,15 +1,14 @@
 // `npm run fuzz`: feeds mutated input to every hand-written parser. See docs/internals/fuzzing.md.
 import { parseArgs } from 'node:util';
 import { fuzz, targetNames, targetUrl } from './fuzz/supervisor.mjs';
-import { ensureBuilt } from './lib/ensure.mjs';
+import { ensureInstalled } from './lib/ensure.mjs';
 
 const usage = `usage: npm run fuzz -- [options] [TARGET...]
   TARGET         ${targetNames.join(', ')} (default: all)
   --seconds N    CPU time for each target (default 10)
   --cases N      a fixed number of inputs for each target instead
   --seed N       selects the inputs; "random" picks a seed and prints it (default 1)
-  --case N       runs only this input, and prints it
-  --no-build     uses dist/ as it is`;
+  --case N       runs only this input, and prints it`;
 
 function refuse(reason) {
   console.error(`${reason}\n${usage}`);
@@ -25,7 +24,6 @@ function readArguments() {
         cases: { type: 'string' },
         seed: { type: 'string', default: '1' },
         case: { type: 'string' },
-        'no-build': { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
       },
     });
@@ -57,7 +55,7 @@ const only = integer('case', 0);
 const cases = only === undefined ? integer('cases', 1) : 1;
 const seconds = cases === undefined ? (integer('seconds', 1) ?? 10) : undefined;
 if (only !== undefined && positionals.length !== 1) refuse('--case needs exactly one target');
-if (!options['no-build']) await ensureBuilt();
+await ensureInstalled();
 
 for (const name of positionals.length > 0 ? positionals : targetNames) {
   const { counts, cpuMs, findings, inputs } = await fuzz({

@@ -1,10 +1,10 @@
-// `npm run sim:mutants`: injects known bugs, one at a time, into a temporary copy of the build, and
+// `npm run sim:mutants`: injects known bugs, one at a time, into the source as Node loads it, and
 // fails unless each is caught: by the test file that it names, or else by the simulator.
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './lib/ensure.mjs';
+import { ensureInstalled } from './lib/ensure.mjs';
+import { applyMutant, MutantFile } from './sim/mutant-file.ts';
 import { mutants } from './sim/mutants/index.mjs';
-import { applyMutant, MutatedBuild } from './sim/mutated-build.mjs';
 import { findCatchingSeed } from './sim/seed-search.mjs';
 import { startTestRunner } from './sim/test-runner.mjs';
 
@@ -16,9 +16,8 @@ const usage = `usage: npm run sim:mutants -- [options] [ID ...]
   --from N       the first seed (default 1)
   --workers N    number of simulator processes (default: one per core)
   --list         describe each mutant and its source, without running it
-  --check        only check that each mutant still applies to the build
-  --json FILE    also write the results as JSON
-  --dist FOLDER  use another build`;
+  --check        only check that each mutant still applies to the source
+  --json FILE    also write the results as JSON`;
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
@@ -31,7 +30,6 @@ const { values: options, positionals } = parseArgs({
     list: { type: 'boolean', default: false },
     check: { type: 'boolean', default: false },
     json: { type: 'string' },
-    dist: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
 });
@@ -54,13 +52,12 @@ if (options.list) {
   process.exit(0);
 }
 
-if (options.dist === undefined) await ensureBuilt();
-const dist = options.dist ?? 'dist';
+await ensureInstalled();
 
 let staleCount = 0;
 for (const mutant of chosen) {
   try {
-    applyMutant(dist, mutant);
+    applyMutant(mutant);
   } catch (error) {
     staleCount++;
     console.error(error.message);
@@ -71,8 +68,8 @@ if (options.check || staleCount > 0) {
   process.exit(staleCount === 0 ? 0 : 1);
 }
 
-const build = new MutatedBuild(dist);
-process.on('exit', () => build.remove());
+const mutantFile = new MutantFile();
+process.on('exit', () => mutantFile.remove());
 let testRunner;
 const unmutatedFailures = new Map();
 
@@ -85,12 +82,12 @@ function classifyFailure(where, message) {
 }
 
 async function runTest(mutant, file) {
-  testRunner ??= await startTestRunner(build.folder);
+  testRunner ??= await startTestRunner(mutantFile.path);
   if (!unmutatedFailures.has(file)) unmutatedFailures.set(file, await testRunner.findFailure(file));
   const unrelated = unmutatedFailures.get(file);
   if (unrelated !== null)
     return createResult('BROKEN', `${file} fails without the mutant: ${unrelated.message}`);
-  const failure = await build.withMutant(mutant, () => testRunner.findFailure(file));
+  const failure = await mutantFile.withMutant(mutant, () => testRunner.findFailure(file));
   if (failure === null) return createResult('SURVIVED', `${file} passes`);
   // A mutant must fail an assertion, because a timeout could as well be the machine's fault.
   if (failure.title === null || /timed out (in|waiting for)/i.test(failure.message))
@@ -101,14 +98,13 @@ async function runTest(mutant, file) {
 async function runSimulator(mutant) {
   const from = Number(options.from);
   const search = {
-    original: dist,
-    mutated: build.folder,
+    mutantFile: mutantFile.path,
     wanted: mutant.wanted,
     from,
     end: from + Number(options.seeds),
     workers: options.workers === undefined ? undefined : Number(options.workers),
   };
-  const failure = await build.withMutant(mutant, () => findCatchingSeed(search));
+  const failure = await mutantFile.withMutant(mutant, () => findCatchingSeed(search));
   if (failure === null) return createResult('SURVIVED', `${options.seeds} runs pass`);
   return classifyFailure(`run ${failure.seed - from + 1}, ${failure.checker}`, failure.message);
 }

@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './lib/ensure.mjs';
+import { ensureInstalled } from './lib/ensure.mjs';
 import { top } from './lib/files.mjs';
 import { batch } from './sim/batch.mjs';
 import { isImageRun, load, runSeed } from './sim/drive.mjs';
@@ -29,8 +29,7 @@ const usage = `usage: npm run sim -- [options]
   --resume       continue the last --resume batch and add to its counts
   --workers N    number of processes (default: one per core)
   --no-floors    do not require minimum counts of rare events, for small batches
-  --json         print the report as one line of JSON
-  --dist FOLDER  use another build (default dist)`;
+  --json         print the report as one line of JSON`;
 
 /** The maximum number of runs for shrinking. */
 const shrinkRunsMax = 400;
@@ -56,7 +55,6 @@ const { values: options } = parseArgs({
     workers: { type: 'string' },
     'no-floors': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
-    dist: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
 });
@@ -65,8 +63,7 @@ if (options.help) {
   console.log(usage);
   process.exit(0);
 }
-if (options.dist === undefined) await ensureBuilt();
-const dist = options.dist ?? 'dist';
+await ensureInstalled();
 const wanted = {
   oldCopies: options['old-copies'],
   backup: options.backup,
@@ -98,7 +95,7 @@ async function runOne(seed) {
     console.error(`seed ${seed} is an image run, which has no plan to shrink; omit --shrink`);
     return 2;
   }
-  const build = await load(dist);
+  const build = await load();
   const listener = options.quiet || options.shrink ? undefined : (line) => console.log(line);
   const outcome = await runSeed(build, seed, { listener, wanted });
   if (outcome.violation !== null && options.shrink)
@@ -160,7 +157,7 @@ function saveState(file, state) {
 
 async function runMany() {
   const file = join(top, 'tmp', 'sim.json');
-  const { sim } = await load(dist);
+  const { sim } = await load();
   const state = loadState(file);
   const before = state.seconds;
   const began = performance.now();
@@ -172,7 +169,6 @@ async function runMany() {
       : Infinity;
   let reportedAt = 0;
   await batch({
-    dist,
     wanted,
     from: state.next,
     ...(options.workers !== undefined && { workers: parseInteger('workers') }),

@@ -47,9 +47,9 @@ for (const name of ['DOOZER_URI', 'DOOZER_BOOT_URI']) delete env[name];
 for (const name of Object.keys(env))
   if (name.startsWith('DOOZERD_') && !/SECRET(_FILE)?$/.test(name)) delete env[name];
 
-/** Returns the URI parameter for the secret that the nodes will find. Needs the build. */
+/** Returns the URI parameter for the secret that the nodes will find. Needs the installed packages. */
 async function readSecretParameter() {
-  const loader = pathToFileURL(join(top, 'dist/src/cli/doozerd/load-settings.js'));
+  const loader = pathToFileURL(join(top, 'src/cli/doozerd/load-settings.ts'));
   const { loadSettings } = await import(loader.href);
   const settings = await loadSettings([], { env, printError: () => {} }, ['secret']);
   const secret = settings.get('secret')?.values.at(-1);

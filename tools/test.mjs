@@ -1,15 +1,14 @@
-// `npm test`: installs if needed, builds, and runs the tests. Arguments go to vitest: `npm test --
+// `npm test`: installs if needed, and runs the tests. Arguments go to vitest: `npm test --
 // test/core/tree`. A first argument of `--unit` or `--nightly` selects that tier of vitest.config.ts.
 // Without arguments, the slow tests are omitted.
 import { join } from 'node:path';
-import { ensureBuilt, runNode } from './lib/ensure.mjs';
+import { ensureInstalled, runNode } from './lib/ensure.mjs';
 
 const args = process.argv.slice(2);
 if (['--unit', '--nightly'].includes(args[0])) process.env.TEST_TIER = args.shift().slice(2);
 else if (args.length === 0) process.env.TEST_TIER ??= 'quick';
 
-await ensureBuilt(...(process.env.TEST_TIER === 'unit' ? ['--no-bundles'] : []));
-process.env.BUILT = '1';
+await ensureInstalled();
 const vitest = join('node_modules', 'vitest', 'vitest.mjs');
 process.exitCode = await runNode(vitest, 'run', ...args);
 if (process.env.TEST_TIER === 'quick')

@@ -1,4 +1,4 @@
-// An application whose names never repeat: `churn.js PACKAGE`. It deletes all that it creates, prints
+// An application whose names never repeat: `churn.ts PACKAGE`. It deletes all that it creates, prints
 // a line for each finished round, and starts the line of each failure with "failed".
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';

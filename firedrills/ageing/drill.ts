@@ -64,7 +64,7 @@ async function deploy(site: Site, probes: string): Promise<void> {
   const add = 'doozer access add churn --write /churn --write /service --uri';
   const uri = await site.operate(add, { isLogged: false });
   Object.assign(host.env, { DOOZER_URI: uri.trim(), DRILL_ADDRESS: host.address });
-  const words = [fileURLToPath(new URL('churn.js', import.meta.url)), site.packages.tested];
+  const words = [fileURLToPath(new URL('churn.ts', import.meta.url)), site.packages.tested];
   host.units.set('churn', `node ${words.map(quoteForShell).join(' ')}`);
 }
 

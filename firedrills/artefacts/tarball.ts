@@ -27,14 +27,14 @@ export async function testTarball(site: Site, machine: Machine, reporter: Report
   reporter.result('the launchers work through links, and etcd notifies systemd as another user');
 
   // The drill starts the programs of the tree that it is in, with the Node that runs it.
-  for (const name of ['firedrills', 'src'])
-    cpSync(join(top, 'dist', name), join(site.nas, 'drills', name), { recursive: true });
+  for (const name of ['firedrills', 'sim', 'src'])
+    cpSync(join(top, name), join(site.nas, 'drills', name), { recursive: true });
   // The drill's own code needs the packages that the programs have bundled. The programs must not see them.
   await site.prepare('cp -rH "$PACKAGES" node_modules', { PACKAGES: join(top, 'node_modules') });
   await machine.run(
-    `cd '${tree}'; cp -r /mnt/nas/drills/* dist
-    for name in firedrills src; do ln -s /mnt/nas/node_modules dist/$name; done
-    runtime/bin/node dist/firedrills/run.js node-failure`,
+    `cd '${tree}'; cp -r /mnt/nas/drills/* .
+    for name in firedrills sim src; do ln -s /mnt/nas/node_modules $name; done
+    runtime/bin/node firedrills/run.ts node-failure`,
     drillMsMax,
   );
   reporter.result('the drill node-failure passes with the tarball, on a machine without Node');

@@ -1,4 +1,4 @@
-// An application: `client.js PACKAGE`. It writes files, takes keys and a lock, changes and follows a
+// An application: `client.ts PACKAGE`. It writes files, takes keys and a lock, changes and follows a
 // document, sends requests through the gateway, and records each result.
 import { randomBytes } from 'node:crypto';
 import { lookup, Resolver } from 'node:dns/promises';

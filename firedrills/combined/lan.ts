@@ -57,7 +57,7 @@ export class Lan {
   }
 
   async start(scratch: Scratch, resolve: (name: string, from: string) => string[]): Promise<void> {
-    const program = fileURLToPath(new URL('delay-line.js', import.meta.url));
+    const program = fileURLToPath(new URL('delay-line.ts', import.meta.url));
     new Program(scratch, 'delay-line', ['perl', '-e', openTun, process.execPath, program]);
     await until('the tun device', 10_000, () => shell('ip link set slow up'), 100);
     await shell(`ip address add ${stagingSubnet}.254/24 dev br0

@@ -9,8 +9,8 @@ const programs = [
   ['copier', /copier/],
   ['gateway', /doozer(\.js)? gateway/],
   ['supervisor', /doozer(\.js)? run /],
-  ['service', /service\.js/],
-  ['client', /client\.js/],
+  ['service', /service\.ts/],
+  ['client', /client\.ts/],
 ] as const;
 
 function readProcess(

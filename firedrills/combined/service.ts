@@ -1,4 +1,4 @@
-// An HTTP service: `service.js NAME [DIRECTORY]`. It responds with its name, address and machine. With
+// An HTTP service: `service.ts NAME [DIRECTORY]`. It responds with its name, address and machine. With
 // a directory it is the shop, which first commits each order to a SQLite database there.
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';

@@ -30,7 +30,7 @@ export const dataDirectory = 'disk/data';
 const locate = (file: string): string =>
   quoteForShell(fileURLToPath(new URL(file, import.meta.url)));
 export const runService = (name: string): string =>
-  `doozer run --port 8080 ${name} -- node ${locate('service.js')} ${name}`;
+  `doozer run --port 8080 ${name} -- node ${locate('service.ts')} ${name}`;
 
 export class Site {
   readonly lan: Lan;
@@ -162,10 +162,10 @@ export class Site {
       web: [runService('web'), 'web'],
       payroll: [runService('payroll'), 'payroll'],
       shop: [
-        `doozer run --one --port 8080 ${keepOption} shop -- node ${locate('service.js')} shop disk/shop`,
+        `doozer run --one --port 8080 ${keepOption} shop -- node ${locate('service.ts')} shop disk/shop`,
         'shop',
       ],
-      client: [`node ${locate('client.js')} ${quoteForShell(this.packages.tested)}`, 'app'],
+      client: [`node ${locate('client.ts')} ${quoteForShell(this.packages.tested)}`, 'app'],
       store: [
         'env MINIO_ROOT_USER=drill MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_UPDATE=off MINIO_BROWSER=off sh -c "mkdir -p disk/s3/bucket; exec minio server disk/s3"',
       ],

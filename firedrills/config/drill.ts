@@ -19,7 +19,7 @@ export const drillPlan: DrillPlan = {
 
 const path = '/config/shop.yaml';
 const places = [0, 1, 2];
-const serviceFile = fileURLToPath(new URL('./service.js', import.meta.url));
+const serviceFile = fileURLToPath(new URL('./service.ts', import.meta.url));
 /** Only the first version of the service accepts more workers than `strictMax`. */
 const [laxMax, strictMax] = [1_000_000, 100_000];
 /** A fault starts this long after the command at most, which spans its check, write and confirmation. */

@@ -7,7 +7,7 @@ import { expect, until } from '../support/wait.ts';
 
 const path = '/config/billing.yaml';
 const libraries = ['zod', 'valibot', 'arktype'];
-const serviceFile = fileURLToPath(new URL('./schema-service.js', import.meta.url));
+const serviceFile = fileURLToPath(new URL('./schema-service.ts', import.meta.url));
 
 export async function makeMistakes(
   scratch: Scratch,

@@ -18,7 +18,7 @@ const blockMs = 5000;
 /** How long the load continues after a program is killed. */
 const afterMs = 5000;
 
-const file = fileURLToPath(new URL('program.js', import.meta.url));
+const file = fileURLToPath(new URL('program.ts', import.meta.url));
 
 /** One of three instances of an application. */
 class Program {

@@ -1,4 +1,4 @@
-// An application with an embedded node: `node program.js DIRECTORY ADDRESS ADDRESS...`, with its
+// An application with an embedded node: `node program.ts DIRECTORY ADDRESS ADDRESS...`, with its
 // own address first. It communicates with the drill over IPC.
 import { ClusterError } from '../../src/client/connect/index.ts';
 import { startNode } from '../../src/server/embed/index.ts';

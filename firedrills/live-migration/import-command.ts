@@ -80,6 +80,6 @@ export class ImportCommand {
 }
 
 function toKiller(line: string): string[] {
-  const module = new URL(`kill-at-line.js?${new URLSearchParams({ line })}`, import.meta.url);
+  const module = new URL(`kill-at-line.ts?${new URLSearchParams({ line })}`, import.meta.url);
   return ['env', `NODE_OPTIONS=--import=${module.href}`];
 }

@@ -1,4 +1,4 @@
-// A process whose clients compete for one lock: `node clients.js CLIENTS LENGTH_MS ADDRESS...`. It
+// A process whose clients compete for one lock: `node clients.ts CLIENTS LENGTH_MS ADDRESS...`. It
 // communicates with the drill over IPC.
 import {
   type Client,

@@ -32,7 +32,7 @@ const pauseMsMax = 4000;
 /** On average, one acquisition in this many is paused. */
 const pauseEvery = 20;
 
-const program = fileURLToPath(new URL('clients.js', import.meta.url));
+const program = fileURLToPath(new URL('clients.ts', import.meta.url));
 
 /** Collects the clients' reports and pauses some lock holders. */
 class LockRun {

@@ -7,7 +7,7 @@ import { until } from '../support/wait.ts';
 import type { Usage } from './heap-probe.ts';
 import type { Site } from './site.ts';
 
-const probe = new URL('heap-probe.js', import.meta.url);
+const probe = new URL('heap-probe.ts', import.meta.url);
 
 /** The one `doozer etcd import --follow` of a job. Its output goes to follow.log. */
 export class Follower {

@@ -50,7 +50,7 @@ async function runBug(
   for (const [path, body] of Object.entries(catalogue)) await site.client.set(path, body);
   await site.run(['rm', '-rf', '/shop/catalogue'], secrets.shop);
   const shop = await Shop.start({ addresses: site.addresses, secret: secrets.shop });
-  const program = fileURLToPath(new URL('faulty.js', import.meta.url));
+  const program = fileURLToPath(new URL('faulty.ts', import.meta.url));
   const faulty = spawn(process.execPath, ['--no-warnings', program, name, ...site.addresses], {
     env: { ...process.env, SECRET: secrets.faulty },
     stdio: ['ignore', 'pipe', 'inherit'],

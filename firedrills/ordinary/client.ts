@@ -1,4 +1,4 @@
-// A small shop's application: `client.js PACKAGE FORM`. It writes and reads files, takes a lock and keys
+// A small shop's application: `client.ts PACKAGE FORM`. It writes and reads files, takes a lock and keys
 // of that form, follows a document, and records each request. It never retries one.
 import { record, sharedMs } from '../combined/records.ts';
 import { releasedLibrary } from '../support/released.ts';

@@ -14,7 +14,7 @@ import { Visitors } from './visitors.ts';
 const locate = (file: string): string =>
   quoteForShell(fileURLToPath(new URL(file, import.meta.url)));
 export const runUnregistered = (name: string, version: string, port: number): string =>
-  `node ${locate('web.js')} ${name} ${version} ${port}`;
+  `node ${locate('web.ts')} ${name} ${version} ${port}`;
 export const runWeb = (name: string, version: string, port: number, options = ''): string =>
   `doozer run --port ${port} ${options} ${name} -- ${runUnregistered(name, version, port)}`;
 export const toAddress = ({ address }: Host): string => `${address}:8046`;
@@ -179,7 +179,7 @@ export class Deployment {
     };
     // Each node then renews its certificate every minute.
     env['DOOZERD_TLS_LIFETIME'] = '3m';
-    if (name === 'store') units.set('slow-store', `node ${locate('slow-store.js')}`);
+    if (name === 'store') units.set('slow-store', `node ${locate('slow-store.ts')}`);
     extend('store', (command) => command.replace('minio server', '$& --address 127.0.0.1:9001'));
     const [cert, key] = ['cert.pem', 'key.pem'].map((file) =>
       quoteForShell(this.#locateShared(file)),
@@ -191,6 +191,6 @@ export class Deployment {
     extend('web', () => runWeb('web', 'v1', 8080, '--tag blue'));
     const form = name === 'client1' ? 'short' : 'number';
     const tested = quoteForShell(this.site.packages.tested);
-    extend('client', () => `node ${locate('client.js')} ${tested} ${form}`);
+    extend('client', () => `node ${locate('client.ts')} ${tested} ${form}`);
   }
 }

@@ -1,4 +1,4 @@
-// An HTTP service: `web.js NAME VERSION PORT`. It responds with its name, version and machine, takes
+// An HTTP service: `web.ts NAME VERSION PORT`. It responds with its name, version and machine, takes
 // 3 s for a POST, and echoes on WebSockets. Like most programs, it has no handler for SIGTERM.
 import { createServer } from 'node:http';
 import { WebSocketServer } from 'ws';

@@ -60,7 +60,7 @@ export class Target {
     this.#bystanderError = null;
     this.#roundsMs = [];
     const workerData = { ports: this.ports, pid: this.node.pid };
-    this.#bystander = new Worker(new URL('bystander.js', import.meta.url), { workerData });
+    this.#bystander = new Worker(new URL('bystander.ts', import.meta.url), { workerData });
     this.#bystander.on('message', (ms: number) => this.#roundsMs.push(ms));
     this.#bystander.on('error', (error: Error) => {
       this.#bystanderError = error;

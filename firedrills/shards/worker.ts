@@ -1,4 +1,4 @@
-// One worker of the drill's job: `node worker.js SETTINGS`. It reports to the drill over IPC.
+// One worker of the drill's job: `node worker.ts SETTINGS`. It reports to the drill over IPC.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Shard, type ShareOptions } from '../../src/client/connect/index.ts';
 

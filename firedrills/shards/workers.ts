@@ -22,7 +22,7 @@ export type Expectation = {
   readonly fenced?: Worker;
 };
 
-const program = fileURLToPath(new URL('worker.js', import.meta.url));
+const program = fileURLToPath(new URL('worker.ts', import.meta.url));
 const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 export class Workers {

@@ -5,7 +5,7 @@ import type { Doozerd, Scratch } from '../support/processes.ts';
 import { run } from '../support/root.ts';
 
 const port = 8046;
-const writerFile = fileURLToPath(new URL('writer.js', import.meta.url));
+const writerFile = fileURLToPath(new URL('writer.ts', import.meta.url));
 
 /** A machine whose nodes use a data directory that other machines can also access. */
 export class SharedDiskHost {
@@ -61,7 +61,7 @@ export class SharedDiskHost {
   files(): Set<number> {
     const [command = '', ...words] = this.#machine.enter('-n');
     const uri = `doozer:?ca=127.0.0.1:${port}`;
-    const doozer = fileURLToPath(new URL('../../../bin/doozer.js', import.meta.url));
+    const doozer = fileURLToPath(new URL('../../bin/doozer.js', import.meta.url));
     const output = run(command, ...words, process.execPath, doozer, '-a', uri, 'find', '/load');
     return new Set(Array.from(output.matchAll(/^\/load\/(\d+)$/gm), ([, n]) => Number(n)));
   }

@@ -17,7 +17,7 @@ import {
   type Server,
 } from './servers.ts';
 
-const shopFile = fileURLToPath(new URL('shop.js', import.meta.url));
+const shopFile = fileURLToPath(new URL('shop.ts', import.meta.url));
 const names = ['east', 'north', 'west'];
 const nodeIndexes = [...names.keys()];
 /** The length of the lock's lease. */

@@ -1,4 +1,4 @@
-// A shop that must run only once: `shop.js PORT DIRECTORY LOG`. It stores orders in DIRECTORY. It
+// A shop that must run only once: `shop.ts PORT DIRECTORY LOG`. It stores orders in DIRECTORY. It
 // appends its identity to LOG before each write and periodically. LOG is shared by all machines, so
 // it reveals two shops running at once.
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';

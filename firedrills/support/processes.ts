@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { type CommandResult, Subprocess } from './subprocess.ts';
 
 /** The repository root, relative to the compiled file. */
-export const top = fileURLToPath(new URL('../../..', import.meta.url));
+export const top = fileURLToPath(new URL('../..', import.meta.url));
 const doozerFile = join(top, 'bin', 'doozer.js');
 
 /** Names a node's default directory explicitly, as a node with seeds or a secret must. `--data-dir` overrides it. */

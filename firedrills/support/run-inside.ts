@@ -4,7 +4,7 @@ import type { Scratch } from './processes.ts';
 import type { Reporter, SummaryRow } from './reporter.ts';
 import { pause } from './wait.ts';
 
-const runFile = fileURLToPath(new URL('../run.js', import.meta.url));
+const runFile = fileURLToPath(new URL('../run.ts', import.meta.url));
 
 /**
  * Runs a drill to completion in a child process, in the network namespace that `via` enters.

@@ -38,7 +38,7 @@ export async function measureOwnUsage(): Promise<Usage> {
 
 /** Returns the variables that make a process and its children measurable by `measureProbes`. */
 export const createProbeEnv = (directory: string): Record<string, string> => ({
-  NODE_OPTIONS: `--import=${new URL('usage-probe.js', import.meta.url).href}`,
+  NODE_OPTIONS: `--import=${new URL('usage-probe.ts', import.meta.url).href}`,
   USAGE_PROBES: directory,
 });
 

@@ -17,7 +17,7 @@ test('an iteration skips the items that are deleted after the set was copied', (
 
 test('deleted items are freed without a full collection', () => {
   const program = `
-    import { ShortLivedSet } from '${new URL('../../dist/src/base/index.js', import.meta.url)}';
+    import { ShortLivedSet } from '${new URL('../../src/base/index.ts', import.meta.url)}';
     const set = new ShortLivedSet();
     gc();
     gc();

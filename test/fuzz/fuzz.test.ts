@@ -60,7 +60,7 @@ describe('the fuzzer', () => {
 describe('npm run fuzz', () => {
   const script = fileURLToPath(new URL('../../tools/fuzz.mjs', import.meta.url));
   const run = (...words: string[]) =>
-    spawnSync(process.execPath, [script, '--no-build', ...words], { encoding: 'utf8' });
+    spawnSync(process.execPath, [script, ...words], { encoding: 'utf8' });
 
   test('prints the input of one case, which depends only on the seed and the number @slow', () => {
     const inputOf = (ofSeed: string) =>

@@ -21,7 +21,7 @@ test('a put on three nodes takes as many calls as before, within 5 %', async () 
   };
   await run();
   const calls = (await run())
-    .filter(({ url }) => /\/dist\/src\/(base|core|io|protocol|server)\//.test(url))
+    .filter(({ url }) => /(?<!node_modules.*)\/src\/(base|core|io|protocol|server)\//.test(url))
     .flatMap(({ functions }) => functions)
     .reduce((sum, { ranges }) => sum + ranges[0].count, 0);
   await session.post('Profiler.stopPreciseCoverage');

@@ -1,6 +1,12 @@
 // Runs before each test file.
+import { enableCompileCache, flushCompileCache } from 'node:module';
 import * as fc from 'fast-check';
-import { expect } from 'vitest';
+import { afterAll, expect } from 'vitest';
+import { compileCache } from '../../tools/lib/files.mjs';
+
+enableCompileCache(compileCache);
+// vitest kills its workers, so they cannot write the cache at their exit.
+afterAll(() => flushCompileCache());
 
 // No test, and no program that inherits its environment, may use real credentials, a real proxy or a
 // real instance metadata service.

@@ -1,45 +1,25 @@
-// Copies the build under test (dist and bin, plus a link to its packages), so that a rebuild cannot
+// Copies the checkout under test, with a link to its packages, so that an edit or a rebuild cannot
 // affect a running benchmark.
-import { cpSync, existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { top } from '../lib/files.mjs';
 
-const top = fileURLToPath(new URL('../..', import.meta.url));
+const parts = ['src', 'bin', 'dist/lib', 'package.json'];
 
 /**
- * @param folder A built checkout or its dist directory. The `bin` and `node_modules` that belong to
- * it are used if they exist, and this checkout's otherwise.
- * @returns The build's name and the paths of the copied dist and doozerd.
+ * @param folder A built checkout or its dist directory. If it has no `node_modules`, this checkout's
+ * are used.
+ * @returns The build's name, and the paths of the copy and of its doozerd.
  */
 export function copyBuild(scratch, folder, name) {
   const given = resolve(folder);
-  const dist = existsSync(join(given, 'dist', 'src')) ? join(given, 'dist') : given;
-  if (!existsSync(join(dist, 'src', 'cli', 'index.js'))) {
-    throw new Error(
-      `"${folder}" is not a build: src/cli/index.js is missing from it and from its dist`,
-    );
-  }
-  const home =
-    basename(dist) === 'dist' && existsSync(join(dirname(dist), 'bin')) ? dirname(dist) : top;
-  const stand = join(scratch, `stand-${name}`);
-  mkdirSync(stand);
-  for (const part of ['src', 'lib', 'package.json'].filter((name) =>
-    existsSync(join(dist, name)),
-  )) {
-    cpSync(join(dist, part), join(stand, 'dist', part), { recursive: true });
-  }
-  cpSync(join(home, 'bin'), join(stand, 'bin'), { recursive: true });
-  cpSync(join(home, 'package.json'), join(stand, 'package.json'));
-  symlinkSync(findNodeModules(dist) ?? join(top, 'node_modules'), join(stand, 'node_modules'));
-  return {
-    name,
-    dist: join(stand, 'dist'),
-    doozerd: join(stand, 'bin', 'doozerd.js'),
-  };
-}
-
-function findNodeModules(folder) {
-  const own = join(folder, 'node_modules');
-  if (existsSync(own)) return own;
-  return dirname(folder) === folder ? null : findNodeModules(dirname(folder));
+  const original = basename(given) === 'dist' ? dirname(given) : given;
+  const missing = parts.find((part) => !existsSync(join(original, part)));
+  if (missing !== undefined)
+    throw new Error(`"${folder}" is not a built checkout: it has no ${missing}`);
+  const checkout = join(scratch, `stand-${name}`);
+  for (const part of parts) cpSync(join(original, part), join(checkout, part), { recursive: true });
+  const packages = [original, top].map((root) => join(root, 'node_modules')).find(existsSync);
+  symlinkSync(packages, join(checkout, 'node_modules'));
+  return { name, checkout, doozerd: join(checkout, 'bin', 'doozerd.js') };
 }

@@ -1,5 +1,5 @@
 // Writes many files to doozer or etcd quickly, in transactions.
-import { loadModule } from './dist.mjs';
+import { loadModule } from './load-module.mjs';
 import { connectTo } from './nodes.mjs';
 import { runForOutput } from './processes.mjs';
 

@@ -24,9 +24,9 @@ export function benchFileBody(n, length) {
  * @param {{ folder: string, address: string, files: number, valueBytes: number, tail: number,
  * snapshot: boolean }} plan If `snapshot` is false, all files stay in the log. `tail` is the number
  * of scattered writes that follow in the log.
- * @param dist The build whose code writes the directory.
+ * @param checkout The build whose code writes the directory.
  */
-export async function buildDataDirectory(plan, dist) {
-  const env = dist === undefined ? {} : { BENCH_DIST: dist };
+export async function buildDataDirectory(plan, checkout) {
+  const env = checkout === undefined ? {} : { BENCH_CHECKOUT: checkout };
   await runForOutput(process.execPath, [program, JSON.stringify(plan)], { env });
 }

@@ -7,7 +7,7 @@ const readyTimeoutMs = 120_000;
 /**
  * Starts programs/NAME.mjs and resolves when it prints the line `ready`.
  *
- * @param env Set BENCH_DIST here to use a build other than this checkout's.
+ * @param env Set BENCH_CHECKOUT here to use a build other than this checkout's.
  */
 export const startHelper = (name, args, env = {}) =>
   startProgram(fileURLToPath(new URL(`./programs/${name}.mjs`, import.meta.url)), args, env);

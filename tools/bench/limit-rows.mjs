@@ -1,7 +1,7 @@
 // The limits of docs/reference/limits.md on numbers of things. The cases `limits` time their commands, and
 // test/limits checks their readers.
-import { limits } from '../../dist/src/base/index.js';
-import { quotaRules } from '../../dist/src/core/tree/quotas/directory-quotas.js';
+import { limits } from '../../src/base/index.ts';
+import { quotaRules } from '../../src/core/tree/quotas/directory-quotas.ts';
 
 const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
 

@@ -36,7 +36,7 @@ async function main() {
   process.env.DOOZER_CODE_CACHE = join(scratch, 'code-cache');
   const contenders = createContenders(options, scratch);
   // This process also loads its client library from the first build.
-  process.env.BENCH_DIST = contenders[0].stand.dist;
+  process.env.BENCH_CHECKOUT = contenders[0].stand.checkout;
   await installPeers(options);
   const etcd = options.etcd === null ? null : await readEtcdVersion(options.etcd);
   const redis = options.redis === null ? null : await readRedisVersion(options.redis);
@@ -78,7 +78,7 @@ function selectCases(options, tools) {
 function createContenders({ builds, peers, etcd, redis }, scratch) {
   const ours = builds.map(({ name, folder, nodeArgs, env }) => ({
     ...{ name, system: 'doozer', nodeArgs, env },
-    stand: copyBuild(scratch, folder ?? join(top, 'dist'), name),
+    stand: copyBuild(scratch, folder ?? top, name),
   }));
   const others = [
     ...(etcd === null ? [] : ['etcd']),

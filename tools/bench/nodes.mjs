@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freeAddresses, pause, rejectUnknownOptions } from '../lib/rig.mjs';
-import { loadModule } from './dist.mjs';
+import { loadModule } from './load-module.mjs';
 import { start } from './processes.mjs';
 
 const ownDoozerd = fileURLToPath(new URL('../../bin/doozerd.js', import.meta.url));

@@ -32,8 +32,8 @@ const common = {
   platform: 'node',
   format: 'cjs',
 };
-const compiled = join(top, 'dist', 'src');
-const entryPoint = (name) => join(compiled, 'cli', 'launch', `${name}.js`);
+const source = join(top, 'src');
+const entryPoint = (name) => join(source, 'cli', 'launch', `${name}.ts`);
 
 /** Returns the launcher and the programs. */
 export async function bundlePrograms() {
@@ -82,7 +82,7 @@ const loadOnUse = {
     onResolve({ filter: /^[@a-z]/ }, ({ path, importer, kind }) => {
       if (kind === 'entry-point') return undefined;
       const name = path.replace(/^node:/, '');
-      const isDeferred = importer.startsWith(compiled)
+      const isDeferred = importer.startsWith(source)
         ? name === loggerPackage || !includedPackages.includes(name)
         : deferredForPackages.includes(name);
       if (!isDeferred) return undefined;
@@ -110,7 +110,7 @@ const withoutSideEffects = {
   name: 'without-side-effects',
   setup({ onResolve }) {
     onResolve({ filter: /^\./ }, ({ path, resolveDir }) =>
-      resolveDir.startsWith(compiled)
+      resolveDir.startsWith(source)
         ? { path: join(resolveDir, path), sideEffects: false }
         : undefined,
     );

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
+import { limits } from '../../src/base/index.ts';
 import { top } from '../lib/files.mjs';
 import { listLicences } from './licences.mjs';
 import { listBundledComponents } from './sbom.mjs';
@@ -37,8 +38,7 @@ export async function bundleWeb() {
 /** Replaces each `limits.NAME` with its value, so that the page omits the hundreds of other limits. */
 const withInlineLimits = {
   name: 'with-inline-limits',
-  async setup({ onLoad }) {
-    const { limits } = await import('../../dist/src/base/limits.js');
+  setup({ onLoad }) {
     onLoad({ filter: /\.tsx?$/ }, ({ path }) => {
       const source = readFileSync(path, 'utf8');
       if (!/^import \{[^}]*\blimits\b/m.test(source)) return undefined;

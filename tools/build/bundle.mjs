@@ -1,4 +1,4 @@
-// Bundles the compiled library into dist/lib, because loading hundreds of files doubles the startup
+// Bundles the library into dist/lib, because loading hundreds of files doubles the startup
 // time, and adds the programs. The library has two forms, and each environment loads only one of them:
 //
 // - ES modules, which Node uses for both `import` and `require`.
@@ -6,12 +6,13 @@
 //   default, ws cannot run in an ES module bundle, and Bun and jsdom replace ws with their own version.
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { basename, dirname, join, relative, sep } from 'node:path';
+import { basename, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
 import { top } from '../lib/files.mjs';
 import { bundlePackages, fromPackageFiles, packageFiles } from './bundle-packages.mjs';
 import { bundlePrograms } from './bundle-programs.mjs';
-import { webComponentsName } from './bundle-web.mjs';
+import { bundleWeb, webComponentsName } from './bundle-web.mjs';
+import { generateDeclarations } from './declarations.ts';
 import { listLicences } from './licences.mjs';
 import { formatSbom, listBundledComponents, listDependencyComponents, sbomName } from './sbom.mjs';
 
@@ -25,7 +26,7 @@ export const licenceByIncludedPackage = {
   yaml: 'LICENSE',
 };
 
-const compiled = (file) => join(top, 'dist', 'src', file);
+const source = (file) => join(top, 'src', file);
 const lib = join(top, 'dist', 'lib');
 /** Uses forward slashes on Windows too, as `filesUnder` does. */
 const nameInLib = (path) => relative(lib, path).replaceAll(sep, '/');
@@ -37,11 +38,15 @@ const common = {
   write: false,
   bundle: true,
   platform: 'node',
+  // An application's bundler may be unable to parse it.
+  supported: { using: false },
 };
 
-/** Returns the contents of the bundles, their types and `webFiles`, by path from dist/lib. */
-export async function bundle(webFiles) {
-  const results = await Promise.all([
+/** Returns the contents of the bundles, their types and the web view, by path from dist/lib. */
+export async function bundle() {
+  const [declarations, webFiles, ...results] = await Promise.all([
+    generateDeclarations(Object.values(library)),
+    bundleWeb(),
     bundleModules(),
     bundleClient(),
     bundleEmbeddedNode(),
@@ -49,7 +54,9 @@ export async function bundle(webFiles) {
     bundlePackages(),
   ]);
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
-  const files = new Map(outputs.map(({ path, contents }) => [nameInLib(path), contents]));
+  const files = new Map(
+    outputs.map(({ path, contents }) => [nameInLib(path), relocateUrls(contents)]),
+  );
   const add = (name, text) => files.set(nameInLib(join(lib, name)), Buffer.from(text));
   const metafiles = results.flatMap((result) => result.metafiles ?? result.metafile);
   files.set('LICENSES.txt', listLicences('The bundles include', metafiles));
@@ -68,13 +75,21 @@ export async function bundle(webFiles) {
   add('types/package.json', '{ "type": "commonjs" }\n');
   for (const [name, directory] of Object.entries(library)) {
     add(`${name}.d.ts`, `export * from './types/${directory}/index.js';\n`);
-    for (const file of collectDeclarations(compiled(`${directory}/index.d.ts`)))
-      add(join('types', relative(compiled(''), file)), readFileSync(file));
   }
+  for (const [name, contents] of declarations) add(join('types', name), contents);
   for (const [name, contents] of webFiles) files.set(`ui/${name}`, contents);
   add('on-demand.json', JSON.stringify(listOnDemandFiles(webFiles, results[0].metafile)));
   return files;
 }
+
+/** Points the URLs with which the source names a script, or a file in dist/lib, at the bundle's directory. */
+const relocateUrls = (contents) =>
+  Buffer.from(
+    Buffer.from(contents)
+      .toString()
+      .replaceAll(/(new URL\("\.\/[\w-]+)\.ts"/g, '$1.js"')
+      .replaceAll(/new URL\("(?:\.\.\/)+dist\/lib\//g, 'new URL("./'),
+  );
 
 /** Lists the files that a node first reads after its start, for src/server/daemon/installation.ts. */
 function listOnDemandFiles(webFiles, { outputs }) {
@@ -92,12 +107,10 @@ const bundleModules = () =>
   build({
     ...common,
     entryPoints: {
-      'guard-main': compiled('cli/process/guard-main.js'),
-      doozer: compiled(`${library.doozer}/index.js`),
-      node: compiled(`${library.node}/index.js`),
-      ...Object.fromEntries(
-        startedByName.map((name) => [name, compiled(`server/embed/${name}.js`)]),
-      ),
+      'guard-main': source('cli/process/guard-main.ts'),
+      doozer: source(`${library.doozer}/index.ts`),
+      node: source(`${library.node}/index.ts`),
+      ...Object.fromEntries(startedByName.map((name) => [name, source(`server/embed/${name}.ts`)])),
     },
     splitting: true,
     format: 'esm',
@@ -143,7 +156,7 @@ const bundleEmbeddedNode = () =>
 
 const commonJs = (name) => ({
   ...common,
-  entryPoints: { [name]: compiled(`${library[name]}/index.js`) },
+  entryPoints: { [name]: source(`${library[name]}/index.ts`) },
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
 });
@@ -168,27 +181,16 @@ const sharedWithClient = {
     onResolve({ filter: /^\.\/doozer\.cjs$/ }, () => ({ external: true }));
     // jsdom would replace the installed ws with its stub for browsers.
     onResolve({ filter: /^ws$/ }, () => ({ path: join(top, 'node_modules', 'ws', 'wrapper.mjs') }));
-    onLoad({ filter: /client[\\/]connect[\\/]index\.js$/ }, () => ({
+    onLoad({ filter: /client[\\/]connect[\\/]index\.ts$/ }, () => ({
       contents: "export { connect } from './doozer.cjs';",
     }));
-    onLoad({ filter: /base[\\/]errors\.js$/ }, ({ suffix }) =>
+    onLoad({ filter: /base[\\/]errors\.ts$/ }, ({ suffix }) =>
       suffix === '?own'
         ? undefined
         : {
             contents:
-              "export * from './errors.js?own'; export { ClusterError } from './doozer.cjs';",
+              "export * from './errors.ts?own'; export { ClusterError } from './doozer.cjs';",
           },
     );
   },
 };
-
-/** Collects `file` and the declaration files that it imports, transitively. */
-export function collectDeclarations(file, found = new Set()) {
-  if (found.has(file)) return found;
-  found.add(file);
-  const text = readFileSync(file, 'utf8');
-  for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)['"]/g)) {
-    collectDeclarations(join(dirname(file), name.replace(/\.[jt]s$/, '.d.ts')), found);
-  }
-  return found;
-}

@@ -3,7 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { top } from '../lib/files.mjs';
-import { collectDeclarations, licenceByIncludedPackage } from './bundle.mjs';
+import { licenceByIncludedPackage } from './bundle.mjs';
+import { collectDeclarations } from './declarations.ts';
 import { formatSbom, sbomName } from './sbom.mjs';
 
 const readme = `# doozer-client

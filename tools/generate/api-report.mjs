@@ -171,7 +171,7 @@ function wrap(text, width) {
 const pages = [
   {
     name: 'docs/reference/client-api.md',
-    entry: 'dist/src/client/connect/index.d.ts',
+    entry: 'dist/lib/types/client/connect/index.d.ts',
     head: `# Client API reference
 
 Generated from the build by \`npm run generate:api\`; do not edit. See [client.md](../guides/client.md) for a guide. Each entry shows
@@ -182,7 +182,7 @@ the first paragraph of its doc comment, the errors that it may throw, and whethe
   },
   {
     name: 'docs/reference/node-api.md',
-    entry: 'dist/src/server/embed/index.d.ts',
+    entry: 'dist/lib/types/server/embed/index.d.ts',
     head: `# Embedded node API reference
 
 Generated from the build by \`npm run generate:api\`; do not edit. See [embedding.md](../guides/embedding.md) for a guide. Names that

@@ -67,11 +67,9 @@ export async function ensureInstalled() {
   if (code !== 0) process.exit(code);
 }
 
-/** Installs if needed, then builds what changed. `options` are those of build.mjs. */
-export async function ensureBuilt(...options) {
+/** Installs if needed, then builds the programs and the library if the source has changed. */
+export async function ensureBuilt() {
   await ensureInstalled();
-  if (!existsSync(join(top, 'dist', '.bundled')) && !options.includes('--no-bundles'))
-    options.push('--progress');
-  const code = await runNode(join('tools', 'build.mjs'), ...options);
+  const code = await runNode(join('tools', 'build.mjs'), '--progress');
   if (code !== 0) process.exit(code);
 }

@@ -9,6 +9,9 @@ export const top = fileURLToPath(new URL('../..', import.meta.url));
 /** Keeps the code cache of the programs that tests and tools start out of the home directory. */
 export const codeCacheEnv = { DOOZER_CODE_CACHE: join(top, 'dist', 'code-cache') };
 
+/** Node's cache of stripped and compiled source files, which halves the time to load them. */
+export const compileCache = join(top, 'node_modules', '.cache', 'compile');
+
 const skipped = new Set(['node_modules', 'dist', 'coverage', 'tmp', '.git']);
 
 /**

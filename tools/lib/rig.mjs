@@ -1,8 +1,8 @@
-// The code that the tools share with the tests and drills. It always comes from this checkout's build,
-// even if a benchmark measures another one.
-export { Authority } from '../../dist/firedrills/support/authority.js';
-export * from '../../dist/firedrills/support/etcd/launch.js';
-export { rejectUnknownOptions } from '../../dist/firedrills/support/known-options.js';
-export { freeAddresses, freePorts, isListening } from '../../dist/firedrills/support/processes.js';
-export { Subprocess } from '../../dist/firedrills/support/subprocess.js';
-export { pause, poll } from '../../dist/firedrills/support/wait.js';
+// The code that the tools share with the tests and drills. It always comes from this checkout,
+// even if a benchmark measures another build.
+export { Authority } from '../../firedrills/support/authority.ts';
+export * from '../../firedrills/support/etcd/launch.ts';
+export { rejectUnknownOptions } from '../../firedrills/support/known-options.ts';
+export { freeAddresses, freePorts, isListening } from '../../firedrills/support/processes.ts';
+export { Subprocess } from '../../firedrills/support/subprocess.ts';
+export { pause, poll } from '../../firedrills/support/wait.ts';

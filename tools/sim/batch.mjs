@@ -9,12 +9,12 @@ const worker = fileURLToPath(new URL('worker.mjs', import.meta.url));
  * Runs seeds starting at `from`, `chunkSize` at a time per worker. `runsLeft` returns how many more seeds
  * may run, and `onResult` receives the result of each chunk.
  *
- * @param {{ dist?: string, wanted?: object, from: number, chunkSize?: number, workers?: number,
+ * @param {{ mutantFile?: string, wanted?: object, from: number, chunkSize?: number, workers?: number,
  * stopAtFirst?: boolean,
  * runsLeft: (next: number) => number, onResult: (result: object) => void }} options
  */
 export async function batch({
-  dist = 'dist',
+  mutantFile,
   wanted = {},
   from,
   chunkSize = 20,
@@ -27,7 +27,10 @@ export async function batch({
   const workerCount = workers ?? availableParallelism();
   const runWorker = () =>
     new Promise((done, fail) => {
-      const child = fork(worker, [dist], { execArgv: ['--max-semi-space-size=32'] });
+      const child = fork(worker, {
+        env: { ...process.env, MUTANT_FILE: mutantFile },
+        execArgv: ['--max-semi-space-size=32'],
+      });
       const dispatch = () => {
         const count = Math.min(chunkSize, runsLeft(next));
         if (count <= 0) return child.disconnect();

@@ -1,11 +1,11 @@
 // Drives a simulation, draining the microtask queue after each action.
-import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { top } from '../lib/files.mjs';
+import { enableCompileCache } from 'node:module';
+import { compileCache } from '../lib/files.mjs';
 
-/** Loads the simulator from a build, which may be a mutated copy. */
-export async function load(dist) {
-  return { sim: await import(pathToFileURL(join(resolve(top, dist), 'sim/index.js')).href) };
+/** Loads the simulator, which needs the installed packages. */
+export async function load() {
+  enableCompileCache(compileCache);
+  return { sim: await import('../../sim/index.ts') };
 }
 
 // Node drains microtasks between immediates, so a whole batch of steps needs only one event loop

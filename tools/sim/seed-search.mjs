@@ -18,15 +18,15 @@ async function findFirstFailure({ from, end, ...options }) {
 }
 
 /**
- * Returns the first failure of the build in `mutated` with a seed in [from, end), or `null`. A seed
- * that also fails on the build in `original` does not count.
+ * Returns the first failure of the mutant in `mutantFile` with a seed in [from, end), or `null`. A seed
+ * that also fails without the mutant does not count.
  */
-export async function findCatchingSeed({ original, mutated, wanted, from, end, workers }) {
+export async function findCatchingSeed({ mutantFile, wanted, from, end, workers }) {
   for (let next = from; next < end;) {
-    const failure = await findFirstFailure({ dist: mutated, wanted, from: next, end, workers });
+    const failure = await findFirstFailure({ mutantFile, wanted, from: next, end, workers });
     if (failure === null) break;
     next = failure.seed + 1;
-    const again = { dist: original, wanted, from: failure.seed, end: next, workers: 1 };
+    const again = { wanted, from: failure.seed, end: next, workers: 1 };
     if ((await findFirstFailure(again)) === null) return failure;
   }
   return null;

@@ -1,10 +1,10 @@
-// Runs test files against another build than dist.
+// Runs test files with the mutant that a file contains at the time.
 import { join } from 'node:path';
 import { top } from '../lib/files.mjs';
 
 /** Starts vitest once, so that it transforms each test file once. Every run has a new worker process. */
-export async function startTestRunner(build) {
-  Object.assign(process.env, { TEST_BUILD: build, BUILT: '1' });
+export async function startTestRunner(mutantFile) {
+  process.env.MUTANT_FILE = mutantFile;
   // A fresh clone has no packages until the tool has installed them.
   const { createVitest } = await import('vitest/node');
   const options = { root: top, watch: false, bail: 1, maxWorkers: 1, reporters: [{}] };

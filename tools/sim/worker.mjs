@@ -1,9 +1,10 @@
 // A worker process for batch.mjs. Receives ranges of seeds from its parent and reports the results.
+import './inject-mutant.ts';
 import { load, runSeed } from './drive.mjs';
 
 // Errors are routine in simulated runs, and capturing their stack traces is expensive.
 Error.stackTraceLimit = 0;
-const build = await load(process.argv[2] ?? 'dist');
+const build = await load();
 const { addCounts } = build.sim;
 
 process.on('message', async ({ from, count, stopAtFirst, wanted }) => {

@@ -39,7 +39,7 @@ export function startGuardProcess(
   graceMs: number,
 ): GuardProcess {
   const tenths = String(Math.floor((graceMs * graceFraction) / 100));
-  const main = fileURLToPath(new URL('./guard-main.js', import.meta.url));
+  const main = fileURLToPath(new URL('./guard-main.ts', import.meta.url));
   const target = String(hasOwnSession ? -pid : pid);
   const args = [target, tenths, process.execPath, main, target, holdId, String(markFd ?? '')];
   const shell = spawn('/bin/sh', ['-c', script, 'doozer: guard', ...args], {

@@ -29,7 +29,7 @@ export function verifyInstallation(options: DaemonOptions): void {
 
 /** Checks the files that tools/build/bundle.mjs has listed for `user`. Unbundled code has no such list. */
 function accessBundledFiles(user: string): void {
-  if (/\/installation\.[jt]s$/.test(import.meta.url)) return;
+  if (/\/installation\.ts$/.test(import.meta.url)) return;
   const text = readFileSync(new URL('./on-demand.json', import.meta.url), 'utf8');
   const lists: Readonly<Record<string, readonly string[]>> = JSON.parse(text);
   for (const name of lists[user] ?? []) accessSync(new URL(name, import.meta.url));

@@ -13,7 +13,7 @@ import {
 import type { EmbeddedNodeConfig } from './messages.ts';
 import type { StartNodeOptions } from './types.ts';
 
-const copier = new URL('./node-copier.js', import.meta.url);
+const copier = new URL('./node-copier.ts', import.meta.url);
 
 type OptionType = OptionSpec['type'] | 'function' | 'object' | 'signal';
 

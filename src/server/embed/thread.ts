@@ -2,8 +2,8 @@ import { Worker } from 'node:worker_threads';
 import { describeOldNode } from '../../base/index.ts';
 import type { MessageToWorker, StartNodesMessage } from './messages.ts';
 
-/** The worker script is next to this file, also in the bundled package. */
-const program = new URL('./node-worker.js', import.meta.url);
+/** The build replaces this URL with that of the bundled script. */
+const program = new URL('./node-worker.ts', import.meta.url);
 
 /** A worker thread that runs nodes. It keeps the program alive. */
 export class NodeThread {

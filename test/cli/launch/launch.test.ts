@@ -177,7 +177,7 @@ test('a short command evaluates no other command, no logger, no metrics and no a
       .flatMap(({ functionName, ranges }) => (ranges[0].count > 0 ? [functionName] : []))
       .filter((name) => /\/(?:cli\/commands|agent|server|pino|prom-client)\//.test(name));
   };
-  expect(await listEvaluated('get', '/a')).toEqual(['dist/src/cli/commands/read.js']);
+  expect(await listEvaluated('get', '/a')).toEqual(['src/cli/commands/read.ts']);
   const ofExport = await listEvaluated('export', '/');
   expect(ofExport.filter((name) => !name.includes('/cli/commands/'))).toEqual([]);
 });

@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 
 it('keeps fast properties when a collection precedes the seventh draft', () => {
-  const toUrl = (name) => new URL(`../../../dist/src/core/tree/${name}`, import.meta.url);
+  const toUrl = (name) => new URL(`../../../src/core/tree/${name}`, import.meta.url);
   const program = `
-    import { Draft } from '${toUrl('draft.js')}';
-    import { emptyTree } from '${toUrl('state.js')}';
+    import { Draft } from '${toUrl('draft.ts')}';
+    import { emptyTree } from '${toUrl('state.ts')}';
     const isFast = () => %HasFastProperties(new Draft(emptyTree()));
     for (let i = 0; i < 7; i++) {
       for (let pass = 0; pass < 4; pass++) gc();

@@ -50,7 +50,7 @@ describe.runIf(process.platform === 'linux').each([0o000, 0o077])('with the umas
 
 describe.runIf(process.geteuid?.() === 0)('among several users @slow', () => {
   const [first, second, group] = [61_001, 61_002, 61_003];
-  const moduleUrl = new URL('../../../dist/src/io/object-store/index.js', import.meta.url);
+  const moduleUrl = new URL('../../../src/io/object-store/index.ts', import.meta.url);
 
   /** Runs `code` with the variable `store`, and returns its output. */
   function runAs(uid: number, groups: number[], root: string, code: string): string {

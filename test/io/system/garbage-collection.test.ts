@@ -37,7 +37,7 @@ test('limits the growth of a large heap, however fast it grows', () => {
 });
 
 test('this version of Node accepts the flags, and the process still exits', () => {
-  const module = new URL('../../../dist/src/io/system/garbage-collection.js', import.meta.url);
+  const module = new URL('../../../src/io/system/garbage-collection.ts', import.meta.url);
   const program = `
     const { tuneGarbageCollection } = await import(${JSON.stringify(module)});
     tuneGarbageCollection();

@@ -6,7 +6,7 @@ import { toNodeMemoryLimit } from '../../../tools/bench/kernel.mjs';
 
 const limitMib = 300;
 const boundBytes = (limitMib / 32) * 1024 * 1024;
-const module = new URL('../../../dist/src/io/system/hidden-limit.js', import.meta.url);
+const module = new URL('../../../src/io/system/hidden-limit.ts', import.meta.url);
 
 /**
  * Runs a program whose objects survive long enough to make V8 grow its young generation. Returns the

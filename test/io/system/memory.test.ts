@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { memoryKnownToV8Bytes, oldSpaceBytes, ulimitBytes } from '../../../src/io/system/memory.ts';
 
 const mib = 1024 * 1024;
-const module = new URL('../../../dist/src/io/system/memory.js', import.meta.url);
+const module = new URL('../../../src/io/system/memory.ts', import.meta.url);
 const script = `import('${module}').then((it) => console.log(JSON.stringify(it.memoryLimits())))`;
 const limitsOf = (program, args, NODE_OPTIONS?: string) =>
   JSON.parse(execFileSync(program, [...args, '-e', script], { env: { NODE_OPTIONS } }));

@@ -61,7 +61,7 @@ test.runIf(process.platform === 'linux')(
   () => {
     using directory = mkdtempDisposableSync(join(tmpdir(), 'doozer-ranges-'));
     writeFileSync(join(directory.path, 'a'), 'abcdef');
-    const module = new URL('../../../dist/src/io/system/index.js', import.meta.url);
+    const module = new URL('../../../src/io/system/index.ts', import.meta.url);
     const script = `
     const disk = await (await import('${module}')).openDisk(process.argv[1]);
     const file = await disk.open('a', 'read');

@@ -33,7 +33,7 @@ export const configCase = {
     const client = await connectTo(...cluster.addresses);
     await client.set(path, createDocument(0));
     const programs = await startHelper('config-followers', [programCount, ...cluster.addresses], {
-      BENCH_DIST: stage.contender.stand.dist,
+      BENCH_CHECKOUT: stage.contender.stand.checkout,
     });
     const countAccepting = async (body, revision) => {
       const query = { files: [{ path, body }], isOffer: body !== null, revision, waitMs: 30_000 };

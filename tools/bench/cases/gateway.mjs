@@ -104,7 +104,7 @@ async function startProxies({ contender, scratch, tools }, servers, responseByte
   const instance = await add('direct', (at) =>
     startHelper('http-part', ['instance', at, responseBytes]),
   );
-  const env = { BENCH_DIST: contender.stand.dist };
+  const env = { BENCH_CHECKOUT: contender.stand.checkout };
   const part = (name) => (at) => startHelper('http-part', [name, at, instance], env);
   await add('doozer', part('doozer'));
   if (hasProgram('nginx')) await add('nginx', (at) => startNginx(scratch, at, instance));
@@ -116,7 +116,7 @@ async function startProxies({ contender, scratch, tools }, servers, responseByte
 async function startNameServers({ contender, scratch, tools }, servers) {
   const add = (name, process, addrs, op) =>
     servers.push({ name, process, tool: tools.dns, words: { addrs, op, keys: services } });
-  const env = { BENCH_DIST: contender.stand.dist };
+  const env = { BENCH_CHECKOUT: contender.stand.checkout };
   const address = await freeAddress();
   const ours = await startHelper('dns-part', [address, services, instancesEach], env);
   add('doozer', ours, address, 'get');

@@ -85,6 +85,6 @@ async function measureCost(stage, { files: wanted, watches, bytes, clients, memb
 async function prebuild({ contender }, files, valueBytes) {
   const [address, data] = [await freeAddress(), join(createScratchDirectory(), 'made')];
   const plan = { folder: data, address, files, valueBytes, tail: 0, snapshot: true };
-  await buildDataDirectory(plan, contender.stand.dist);
+  await buildDataDirectory(plan, contender.stand.checkout);
   return { address, data };
 }

@@ -71,10 +71,10 @@ export async function buildDataTemplate({ contender, options }, plan) {
   const files = scaled(plan.files, options);
   const tail = scaled(plan.tail, options);
   const template = join(scratch, 'made');
-  const { dist } = contender.stand;
+  const { checkout } = contender.stand;
   await buildDataDirectory(
     { snapshot: true, ...plan, files, tail, folder: template, address, valueBytes },
-    dist,
+    checkout,
   );
   return {
     ...{ address, files, scratch },

@@ -34,7 +34,7 @@ async function grantAndKill(stage) {
   try {
     const seconds = stage.options.secs;
     const idle = await measureCores(cluster, seconds);
-    const env = { BENCH_DIST: stage.contender.stand.dist };
+    const env = { BENCH_CHECKOUT: stage.contender.stand.checkout };
     const { addresses } = cluster;
     for (let i = 0; i < processes; i++) {
       const own = [...addresses.slice(i % addresses.length), ...addresses];

@@ -51,7 +51,11 @@ async function startClients({ contender, tools }, cluster, clients) {
   const { command, words, env } =
     contender.system === 'etcd'
       ? tools.etcd
-      : { command: process.execPath, words: [program], env: { BENCH_DIST: contender.stand.dist } };
+      : {
+          command: process.execPath,
+          words: [program],
+          env: { BENCH_CHECKOUT: contender.stand.checkout },
+        };
   const leader = await cluster.leader();
   const addrs = [...cluster.addresses.slice(leader), ...cluster.addresses.slice(0, leader)];
   const args = [...words, 'op=lock', `addrs=${addrs}`, `clients=${clients}`];

@@ -28,7 +28,7 @@ export const microCase = {
       const scratch = createScratchDirectory();
       try {
         const ms = Math.max(msMin, options.secs * 1000 * secsFraction);
-        const env = { ...contender.env, BENCH_DIST: contender.stand.dist };
+        const env = { ...contender.env, BENCH_CHECKOUT: contender.stand.checkout };
         const words = [...contender.nodeArgs, program, join(scratch, 'wal'), ms];
         return JSON.parse(await runForOutput(process.execPath, words, { env }));
       } finally {

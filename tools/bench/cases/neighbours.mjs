@@ -5,13 +5,13 @@ import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pause } from '../../lib/rig.mjs';
-import { loadModule } from '../dist.mjs';
 import { startProgram } from '../helpers.mjs';
+import { loadModule } from '../load-module.mjs';
 import { quantile } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
 
-const drill = new URL('../../../dist/firedrills/neighbours/', import.meta.url);
-const faultyProgram = fileURLToPath(new URL('faulty.js', drill));
+const drill = new URL('../../../firedrills/neighbours/', import.meta.url);
+const faultyProgram = fileURLToPath(new URL('faulty.ts', drill));
 const bugNames = ['files', 'leases', 'rewrites', 'watches', 'connections'];
 const putsPerSecond = 200;
 const settleMs = 1000;
@@ -31,7 +31,7 @@ export const neighbourCases = bugNames.map((bug) => ({
 async function open(stage, bug) {
   const { contender, options } = stage;
   const { doozerd } = contender.stand;
-  const { faultyDirectory, faultyName, protections } = await import(new URL('bugs.js', drill));
+  const { faultyDirectory, faultyName, protections } = await import(new URL('bugs.ts', drill));
   const secret = randomBytes(16).toString('hex');
   const cluster = await startCluster(stage, { secret });
   const { addresses } = cluster;

@@ -85,7 +85,7 @@ const isOnLeaderPath = (row) => row.isLeader && row.count >= pathShareMin;
 const toModule = (file) =>
   file.startsWith('node:')
     ? 'node'
-    : (/^node_modules\/[^/]+/.exec(file)?.[0] ?? dirname(file).replace('dist/src/', ''));
+    : (/^node_modules\/[^/]+/.exec(file)?.[0] ?? dirname(file).replace(/^(dist\/)?src\//, ''));
 
 async function traceSystemCalls({ pid }) {
   const strace = spawn('strace', ['-f', '-c', '-U', 'calls,name', '-p', String(pid)]);

@@ -243,7 +243,7 @@ async function measureWatchedReplicas(stage, cluster, n) {
   const cost = () => leaderCost(stage, cluster);
   try {
     const both = await measureBoth(n, cost, async () => {
-      const env = { BENCH_DIST: stage.contender.stand.dist };
+      const env = { BENCH_CHECKOUT: stage.contender.stand.checkout };
       const watchers = await Promise.all(
         replicas.addresses.map((address) =>
           startHelper('watchers', [watchesEach, 20, 'put', address], env),

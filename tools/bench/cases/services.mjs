@@ -50,7 +50,7 @@ async function measureHeartbeats(stage, program) {
     );
     const leader = await cluster.leader();
     const idle = await measureCores(cluster, secs);
-    const env = { BENCH_DIST: stage.contender.stand.dist };
+    const env = { BENCH_CHECKOUT: stage.contender.stand.checkout };
     const starting = Array.from({ length: processes }, async (_, i) => {
       const words = [clients, share, i * share, services, ...addresses];
       helpers.push(await startHelper(program, words, env));

@@ -28,8 +28,8 @@ export const snapshotCase = {
     { key: 'snapshots', unit: '' },
   ],
   open: async (stage) => {
-    const { dist } = stage.contender.stand;
-    const env = { BENCH_DIST: dist, SNAPSHOT_EVERY_BYTES: String(stage.options.every) };
+    const { checkout } = stage.contender.stand;
+    const env = { BENCH_CHECKOUT: checkout, SNAPSHOT_EVERY_BYTES: String(stage.options.every) };
     const more = { nodeArgs: ['--import', inside], env };
     const cluster = await startLarge(stage, { files: 500_000, tail: 1000 }, more);
     return { round: () => putsAndSnapshots(stage, cluster), close: cluster.end };

@@ -65,7 +65,7 @@ async function compare(stage, cluster, leaderIndex, { watches, mode, keys, isSto
   };
   const putsWithWatchers = async () => {
     const address = cluster.addresses[leaderIndex];
-    const env = { BENCH_DIST: contender.stand.dist };
+    const env = { BENCH_CHECKOUT: contender.stand.checkout };
     const helper = await startHelper('watchers', [watches, connections, mode, address], env);
     try {
       if (isStopped) helper.signal('SIGSTOP');

@@ -159,6 +159,6 @@ function trafficCase(name, about, spec, metrics = [rate(), p50(), p99(), cost], 
 export function getLoadTool({ tools, contender }, program) {
   const tool = tools[program];
   return program === 'native' || program === 'watch'
-    ? { ...tool, env: { BENCH_DIST: contender.stand.dist } }
+    ? { ...tool, env: { BENCH_CHECKOUT: contender.stand.checkout } }
     : tool;
 }

@@ -34,7 +34,11 @@ function walkCase(files, most) {
 function selectTool({ contender, tools }) {
   if (contender.system === 'etcd') return tools.etcd;
   const program = fileURLToPath(new URL('../programs/walk-load.mjs', import.meta.url));
-  return { command: process.execPath, words: [program], env: { BENCH_DIST: contender.stand.dist } };
+  return {
+    command: process.execPath,
+    words: [program],
+    env: { BENCH_CHECKOUT: contender.stand.checkout },
+  };
 }
 
 async function measure(tool, cluster, spec) {

@@ -131,7 +131,7 @@ async function startWebNode(stage) {
   const data = join(createScratchDirectory(), 'node');
   const files = Math.max(changing, Math.ceil(fileCount * stage.options.filesPart));
   const plan = { folder: data, address, files, valueBytes: 100, tail: 0, snapshot: true };
-  await buildDataDirectory(plan, stage.contender.stand.dist);
+  await buildDataDirectory(plan, stage.contender.stand.checkout);
   const cluster = await startCluster(stage, {
     voters: 1,
     first: { address, data },

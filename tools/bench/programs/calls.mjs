@@ -20,7 +20,7 @@ function findFile(url, key, position) {
     let offset = 0;
     const lines = readFileSync(url.startsWith('file:') ? fileURLToPath(url) : url, 'latin1');
     for (const [line, text] of lines.split('\n').entries()) {
-      if (/^\/\/ (dist|node_modules)\//.test(text))
+      if (/^\/\/ (dist|src|node_modules)\//.test(text))
         starts.push({ file: text.slice(3), line, offset });
       offset += text.length + 1;
     }

@@ -1,7 +1,7 @@
 // Follows /bench/shop.yaml with `config`, and watches /bench/event, on each of many connections.
 // Prints the time at which the last connection has received each event.
 import { z } from 'zod';
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const [count, ...addresses] = process.argv.slice(2);
 const { connect } = await loadModule('client/connect');

@@ -1,9 +1,9 @@
 // Runs the gateway's DNS server alone. Arguments: `ADDRESS SERVICES INSTANCES`, where INSTANCES is
 // per service.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 import { logger, tableOf } from './gateway-table.mjs';
 
-const { DnsServer } = await loadModule('agent/gateway', 'dns.js');
+const { DnsServer } = await loadModule('agent/gateway', 'dns.ts');
 const [address, services, instancesEach] = process.argv.slice(2);
 const instances = Array.from({ length: services * instancesEach }, (_, i) => ({
   service: `web-${i % services}`,

@@ -1,5 +1,5 @@
 // Creates log entries as a node would, using the build under test.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const { encodeEnvelope } = await loadModule('protocol');
 

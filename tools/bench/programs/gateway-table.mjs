@@ -1,7 +1,7 @@
 // Builds a gateway's routing table without a cluster.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
-const { GatewayTable } = await loadModule('agent/gateway', 'table.js');
+const { GatewayTable } = await loadModule('agent/gateway', 'table.ts');
 const { systemClock } = await loadModule('io/system');
 
 export const clock = systemClock();

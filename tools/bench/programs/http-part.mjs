@@ -2,7 +2,7 @@
 // `PROXY ADDRESS INSTANCE` runs the named proxy in front of that instance.
 import { Agent, createServer } from 'node:http';
 import { createRequire } from 'node:module';
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const [name, address, argument] = process.argv.slice(2);
 const [host, port] = address.split(':');
@@ -15,7 +15,7 @@ const parts = {
     listen((_, response) => response.writeHead(200, headers).end(body));
   },
   doozer: async () => {
-    const { HttpProxy } = await loadModule('agent/gateway', 'proxy/proxy.js');
+    const { HttpProxy } = await loadModule('agent/gateway', 'proxy/proxy.ts');
     const { clock, logger, tableOf } = await import('./gateway-table.mjs');
     const directory = tableOf([{ service: 'web', address: argument }]);
     await new HttpProxy({ directory, clock, logger }).listen(address);

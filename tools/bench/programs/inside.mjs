@@ -4,21 +4,23 @@
 //
 // SNAPSHOT_EVERY_BYTES sets the log bytes between snapshots, for machines on which writing 64 MiB
 // takes too long.
-import { openSync, readSync } from 'node:fs';
-import { register } from 'node:module';
+import { openSync, readSync, realpathSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { performance } from 'node:perf_hooks';
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const { limits } = await loadModule('base');
 const everyMs = 100;
 const every = Number(process.env.SNAPSHOT_EVERY_BYTES ?? 0);
 if (every > 0) {
   Object.assign(limits, { snapshotEveryBytes: every, catchUpLogBytes: every / 8 });
-  // The bundle has its own copy of the limits, so the node must run the unbundled build.
-  const redirect = "specifier.replace(/.dist.lib.(cli|doozerd).js$/, '/dist/src/cli/index.js')";
-  register(
-    `data:text/javascript,export const resolve = (specifier, context, next) => next(${redirect}, context);`,
-  );
+  // The bundle has its own copy of the limits, so the node must run from the source.
+  const { run } = await loadModule('cli/launch', 'doozerd-program.ts');
+  const require = createRequire(realpathSync(process.argv[1]));
+  require('../dist/lib/launch.cjs');
+  require.cache[require.resolve('../dist/lib/launch.cjs')].exports = {
+    launch: (_name, argv) => run(argv),
+  };
 }
 
 // The fields are nanoseconds on a CPU, nanoseconds waiting for one, and the number of time slices.

@@ -1,7 +1,7 @@
 // Runs many clients, each with a lease and files attached to it: `node
 // tools/bench/programs/lease-holders.mjs CLIENTS FILES LENGTH_MS NAME ADDRESS...`. Prints `ready`
 // once all files exist, and renews the leases until it is killed.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const { connect } = await loadModule('client/connect');
 

@@ -1,7 +1,7 @@
-// Takes locks with the client library of the build under test (BENCH_DIST). Its arguments, input
+// Takes locks with the client library of the build under test (BENCH_CHECKOUT). Its arguments, input
 // and output are those of peerload's `op=lock`.
 import { createInterface } from 'node:readline';
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 import { parseLoadArgs } from './closed-loop.mjs';
 
 const { addrs, clients: count } = parseLoadArgs(process.argv.slice(2));

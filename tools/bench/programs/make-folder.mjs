@@ -1,8 +1,9 @@
 // Builds a single-node data directory with many files, either as a snapshot plus a log tail or in
 // the log alone: `node make-folder.mjs PLAN`, where PLAN is JSON as described in folder.mjs. It
-// calls the storage code of the build under test (BENCH_DIST) directly, without running a node.
-import { loadModule } from '../dist.mjs';
+// calls the storage code of the build under test (BENCH_CHECKOUT) directly, without running a node.
+
 import { benchFileBody, benchFilePath } from '../folder.mjs';
+import { loadModule } from '../load-module.mjs';
 import { entryOf, node } from './entries.mjs';
 
 const { openDisk } = await loadModule('io/system');

@@ -1,4 +1,4 @@
-// Microbenchmarks for the stages of a put in the build under test (BENCH_DIST): `node micro.mjs
+// Microbenchmarks for the stages of a put in the build under test (BENCH_CHECKOUT): `node micro.mjs
 // DIRECTORY MS`. Each warms up for MS and then runs for MS. DIRECTORY holds the write-ahead log.
 // Prints one line of JSON with the nanoseconds per operation, by name.
 import { codecs } from './micro/codecs.mjs';

@@ -1,7 +1,7 @@
-// A closed-loop load generator that uses the client library of the build under test (BENCH_DIST),
+// A closed-loop load generator that uses the client library of the build under test (BENCH_CHECKOUT),
 // with peerload's arguments and output: `node native-load.mjs addrs=HOST:PORT,... op=put clients=64
 // ...`. One process runs `clients` clients, each with `depth` outstanding calls.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
 const { connect } = await loadModule('client/connect');

@@ -2,8 +2,8 @@
 // RATE FILES BYTES ADDRESS`. Prints `ready` once started. When stdin closes, prints the achieved
 // rate as a line of JSON.
 import { performance } from 'node:perf_hooks';
-import { loadModule } from '../dist.mjs';
 import { benchFileBody, benchFilePath } from '../folder.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const { connect } = await loadModule('client/connect');
 

@@ -2,7 +2,7 @@
 // directly and encodes messages with the build under test. For load generators that would become
 // the bottleneck if they allocated an object per event.
 import { connect } from 'node:net';
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const { decodeReplies, decodeServerHello, encodeClientHello, encodeRequests, nativeProtocol } =
   await loadModule('protocol/native');

@@ -1,7 +1,7 @@
 // Registers INSTANCES service instances in total, numbered from FIRST: `node
 // tools/bench/programs/registrants.mjs CLIENTS INSTANCES FIRST SERVICES ADDRESS...`. Prints `ready`
 // once all are registered, and keeps them alive until it is killed.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const { connect } = await loadModule('client/connect');
 

@@ -1,6 +1,6 @@
-// Walks /bench with the client library of the build under test (BENCH_DIST): `depth` times to warm
+// Walks /bench with the client library of the build under test (BENCH_CHECKOUT): `depth` times to warm
 // up, and then `depth` times more. Its arguments and output are those of peerload's `op=walk`.
-import { loadModule } from '../dist.mjs';
+import { loadModule } from '../load-module.mjs';
 
 const words = Object.fromEntries(process.argv.slice(2).map((word) => word.split('=')));
 const [depth, keys, size] = [words.depth, words.keys, words.size].map(Number);

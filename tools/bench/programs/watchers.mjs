@@ -3,8 +3,9 @@
 // - `all`: each watches every file that the load writes, and is never read.
 // - `own`: each watches a different file, and is never read. Only the first file changes.
 // - `put`: each watches one file that paced-puts.mjs writes, and is read.
-import { loadModule } from '../dist.mjs';
+
 import { benchFilePath } from '../folder.mjs';
+import { loadModule } from '../load-module.mjs';
 import { keyOf } from './closed-loop.mjs';
 
 const { connect } = await loadModule('client/connect');

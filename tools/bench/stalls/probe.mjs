@@ -2,8 +2,8 @@
 import { dirname, join } from 'node:path';
 import { isListening, pause, poll } from '../../lib/rig.mjs';
 import { buildDataTemplate } from '../cases/large.mjs';
-import { loadModule } from '../dist.mjs';
 import { readThreadSeconds } from '../kernel.mjs';
+import { loadModule } from '../load-module.mjs';
 import { freeAddress, startNode } from '../nodes.mjs';
 import { createScratchDirectory, remove, runForOutput } from '../processes.mjs';
 import { waitForEtcdApi } from '../systems/doozer.mjs';
@@ -69,7 +69,7 @@ export class Probe {
       ...{ folder: this.#folder, address, data: this.#data, doozerd },
       args: etcdAddress === null ? [] : ['--etcd', etcdAddress],
       nodeArgs: [...nodeArgs, '--import', inside],
-      env: { ...env, BENCH_DIST: this.#stage.contender.stand.dist, ...this.#scenario.env },
+      env: { ...env, BENCH_CHECKOUT: this.#stage.contender.stand.checkout, ...this.#scenario.env },
     });
     await poll('the node to listen', () => isListening(address), { timeoutMs: patienceMs });
     this.client = await this.connect(this.#scenario.env?.DOOZER_RWSECRET);

@@ -14,7 +14,7 @@ import { wal } from './wal.mjs';
 import { watch } from './watch.mjs';
 
 /**
- * Known bugs that can be injected into a build. docs/internals/simulator.md describes their fields.
+ * Known bugs that can be injected into the source. docs/internals/simulator.md describes their fields.
  */
 export const mutants = [
   ...raft,

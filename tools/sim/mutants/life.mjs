@@ -4,7 +4,7 @@ export const life = [
     id: 'controller-below-floor',
     bug: 'unresponsive voters are removed until only one is left',
     source: 'consul#5922, #8118',
-    file: 'src/server/autopilot/policy.js',
+    file: 'src/server/autopilot/policy.ts',
     test: 'test/server/autopilot/scenarios.test.ts',
     edits: [
       [
@@ -17,7 +17,7 @@ export const life = [
     id: 'dead-voters-protect-each-other',
     bug: 'a voter is replaced only while all others respond',
     source: 'vault#18004',
-    file: 'src/server/autopilot/policy.js',
+    file: 'src/server/autopilot/policy.ts',
     test: 'test/server/autopilot/all-views.test.ts',
     wanted: { repair: true },
     edits: [
@@ -30,7 +30,7 @@ export const life = [
   {
     id: 'shared-name-is-own-seed',
     bug: 'a node that reaches itself at a shared name bootstraps alone',
-    file: 'src/server/lifecycle/bootstrap/seeds/discover.js',
+    file: 'src/server/lifecycle/bootstrap/seeds/discover.ts',
     test: 'test/server/lifecycle/bootstrap/shared-name.test.ts',
     wanted: { repair: true },
     edits: [['if (round.doubt !== null)', 'if (false)']],
@@ -38,7 +38,7 @@ export const life = [
   {
     id: 'restart-forgets-seed-vote',
     bug: 'restarted nodes bootstrap again while the name omits the node that they chose',
-    file: 'src/server/lifecycle/bootstrap/seeds/seed-group.js',
+    file: 'src/server/lifecycle/bootstrap/seeds/seed-group.ts',
     test: 'test/server/lifecycle/bootstrap/shared-name.test.ts',
     wanted: { repair: true },
     edits: [['const nodeId = parseNodeId(id);', 'const nodeId = null;']],
@@ -46,7 +46,7 @@ export const life = [
   {
     id: 'tolerance-ignores-links',
     bug: 'the failure tolerance assumes that all followers reach each other',
-    file: 'src/core/health/cluster-evaluation.js',
+    file: 'src/core/health/cluster-evaluation.ts',
     test: 'test/sim/unlinked-voters.test.ts',
     wanted: { repair: true },
     edits: [['const pairs = listUnlinkedPairs(healthy);', 'const pairs = [];']],
@@ -55,7 +55,7 @@ export const life = [
     id: 'rejoin-founds',
     bug: 'a node that should rejoin bootstraps a new cluster',
     source: 'etcd#12578',
-    file: 'src/server/lifecycle/start-plan.js',
+    file: 'src/server/lifecycle/start-plan.ts',
     test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [
       [
@@ -67,7 +67,7 @@ export const life = [
   {
     id: 'stall-counts-against-others',
     bug: 'a leader that was stalled treats the other nodes as unresponsive',
-    file: 'src/server/node/peers/liveness.js',
+    file: 'src/server/node/peers/liveness.ts',
     test: 'test/server/node/components.test.ts',
     edits: [['return this.#ownStallTotalMs + (lateMs >= stallMsMin ? lateMs : 0);', 'return 0;']],
   },
@@ -75,11 +75,11 @@ export const life = [
     id: 'rejoin-keeps-id',
     bug: 'a removed node rejoins with its old id',
     source: 'nats-server#7774',
-    file: 'src/server/lifecycle/node-instance.js',
+    file: 'src/server/lifecycle/node-instance.ts',
     test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [
       [
-        'setAsideForRejoin(createRejoinNote(this.#deps, this.#lineage, joinAddresses),',
+        'setAsideForRejoin(\n        createRejoinNote(this.#deps, this.#lineage, joinAddresses),',
         'setAsideForRejoin({ ...createRejoinNote(this.#deps, this.#lineage, joinAddresses), nodeId: this.#node.id },',
       ],
     ],
@@ -87,12 +87,12 @@ export const life = [
   {
     id: 'retire-without-note',
     bug: 'the data is set aside before the rejoin note is durable',
-    file: 'src/server/lifecycle/node-store.js',
+    file: 'src/server/lifecycle/node-store.ts',
     test: 'test/server/lifecycle/node-store.test.ts',
     edits: [
       [
-        'await wal.writeRejoinNote({ ...rejoin, continued });\n            await wal.moveDataAside(continued);',
-        'await wal.moveDataAside();\n            await wal.writeRejoinNote(rejoin);',
+        'await wal.writeRejoinNote({ ...rejoin, continued });\n      await wal.moveDataAside(continued);',
+        'await wal.moveDataAside(); await wal.writeRejoinNote(rejoin);',
       ],
     ],
   },
@@ -100,7 +100,7 @@ export const life = [
     id: 'controller-removes-below-quorum',
     bug: 'an unresponsive voter is removed although some remaining voters are unavailable',
     source: 'consul#5922, #8118',
-    file: 'src/server/autopilot/policy.js',
+    file: 'src/server/autopilot/policy.ts',
     test: 'test/server/autopilot/scenarios.test.ts',
     edits: [
       ['if (responsiveCount >= majority(view.voters.length))', 'if (true)'],
@@ -108,7 +108,7 @@ export const life = [
     ],
     also: [
       {
-        file: 'src/core/raft/membership.js',
+        file: 'src/core/raft/membership.ts',
         test: 'test/core/raft/paper.test.ts',
         edits: [['if (id !== raft.id && !isReady(raft, leader, id)) {', 'if (false) {']],
       },
@@ -117,12 +117,12 @@ export const life = [
   {
     id: 'replica-starts-from-snapshot',
     bug: 'a restarted replica serves its snapshot until it learns the commit index from a source',
-    file: 'src/server/node/replica.js',
+    file: 'src/server/node/replica.ts',
     test: 'test/server/lifecycle/replica/replica.test.ts',
     edits: [['isLogCommitted: true', 'isLogCommitted: false']],
     also: [
       {
-        file: 'src/server/lifecycle/replica/instance.js',
+        file: 'src/server/lifecycle/replica/instance.ts',
         test: 'test/server/lifecycle/replica/replica.test.ts',
         edits: [['const replayed = this.#waitForReplay();', 'const replayed = null;']],
       },
@@ -132,7 +132,7 @@ export const life = [
     id: 'objection-forgotten',
     bug: 'empty nodes try again to restore a cluster that has objected',
     wanted: { backup: true },
-    file: 'src/server/backup/objections.js',
+    file: 'src/server/backup/objections.ts',
     test: 'test/server/lifecycle/restore/auto-restore.test.ts',
     edits: [['if (results.includes(true))', 'if (false)']],
   },
@@ -140,21 +140,21 @@ export const life = [
     id: 'restored-voter-alone',
     bug: 'the node that restores a cluster acknowledges writes before its seeds have joined',
     wanted: { backup: true },
-    file: 'src/server/node/writes/first-voters.js',
+    file: 'src/server/node/writes/first-voters.ts',
     test: 'test/server/node/first-voters.test.ts',
     edits: [['if (missing <= 0)', 'if (true)']],
   },
   {
     id: 'set-aside-unconfirmed',
     bug: 'a node sets its data aside after a single unconfirmed removal notice',
-    file: 'src/server/lifecycle/node-instance.js',
+    file: 'src/server/lifecycle/node-instance.ts',
     test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
   },
   {
     id: 'outvoted-log-not-kept',
     bug: 'a node that the others need discards its conflicting log instead of setting it aside',
-    file: 'src/server/wal/unmerged.js',
+    file: 'src/server/wal/unmerged.ts',
     test: 'test/server/wal/unmerged.test.ts',
     wanted: { oldCopies: true },
     edits: [['await disk.rename(name, ', 'await disk.remove(name, ']],
@@ -162,14 +162,14 @@ export const life = [
   {
     id: 'contested-log-overwritten',
     bug: 'after a revert, a snapshot replaces a log that may have acknowledged writes',
-    file: 'src/core/raft/snapshots.js',
+    file: 'src/core/raft/snapshots.ts',
     test: 'test/sim/kept-writes.test.ts',
     edits: [['else if (isLogContested(raft)) {', 'else if (false) {']],
   },
   {
     id: 'leaves-while-attaching',
     bug: 'a node leaves while its request to attach is pending, which then adds a dead spare',
-    file: 'src/server/lifecycle/node-instance.js',
+    file: 'src/server/lifecycle/node-instance.ts',
     test: 'test/sim/kept-writes.test.ts',
     edits: [['await this.#joiner.awaitPendingRequest();', '']],
   },

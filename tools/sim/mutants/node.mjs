@@ -4,7 +4,7 @@ export const node = [
     id: 'feed-uncommitted',
     bug: 'the log feed returns uncommitted entries',
     source: 'Raft 5.3',
-    file: 'src/server/node/reads/feed.js',
+    file: 'src/server/node/reads/feed.ts',
     test: 'test/server/api/rpc/log-feed.test.ts',
     edits: [
       ['const committed = applier.applied.index;', 'const committed = raft.lastPosition.index;'],
@@ -14,23 +14,23 @@ export const node = [
     id: 'forward-twice',
     bug: 'a duplicated forwarded write is appended twice',
     source: 'etcd#14890',
-    file: 'src/server/node/writes/writes.js',
+    file: 'src/server/node/writes/writes.ts',
     test: 'test/server/node/writes.test.ts',
     edits: [
       [
-        "if (result === 'new')\n                this.#append(",
-        "if (result === 'new' || result === 'repeat')\n                this.#append(",
+        "if (result === 'new') this.#append(",
+        "if (result === 'new' || result === 'repeat') this.#append(",
       ],
     ],
   },
   {
     id: 'forward-any-term',
     bug: 'a leader appends a write that was forwarded in an earlier term',
-    file: 'src/server/node/writes/writes.js',
+    file: 'src/server/node/writes/writes.ts',
     test: 'test/server/node/writes.test.ts',
     edits: [
       [
-        'return (targetTerm < raft.term || targetTerm <= this.#bootTerm || !isMember(raft.membership, from));',
+        'return (\n      targetTerm < raft.term || targetTerm <= this.#bootTerm || !isMember(raft.membership, from)\n    );',
         'return !isMember(raft.membership, from);',
       ],
       ['onlyInTerm: term });', 'onlyInTerm: null });'],
@@ -40,19 +40,19 @@ export const node = [
     id: 'retry-unknown',
     bug: 'a write with an unknown outcome is forwarded again',
     source: 'etcd#18424',
-    file: 'src/server/node/writes/proposals.js',
+    file: 'src/server/node/writes/proposals.ts',
     test: 'test/server/node/proposals.test.ts',
     edits: [
       [
-        'filter(({ sentInTerm }) => sentInTerm !== null);\n        this.#fail(failed, () => error);',
-        'filter(({ sentInTerm }) => sentInTerm !== null);\n        for (const pending of failed) this.#requeue(pending);',
+        'filter(({ sentInTerm }) => sentInTerm !== null);\n    this.#fail(failed, () => error);',
+        'filter(({ sentInTerm }) => sentInTerm !== null); for (const pending of failed) this.#requeue(pending);',
       ],
     ],
   },
   {
     id: 'late-is-not-done',
     bug: 'a write that timed out is reported as not applied',
-    file: 'src/server/node/writes/proposals.js',
+    file: 'src/server/node/writes/proposals.ts',
     test: 'test/server/node/proposals.test.ts',
     edits: [
       [
@@ -65,7 +65,7 @@ export const node = [
     id: 'read-unapplied',
     bug: 'a read is served before its read index is applied',
     source: 'Raft dissertation 6.4, step 4',
-    file: 'src/server/node/reads/reads.js',
+    file: 'src/server/node/reads/reads.ts',
     test: 'test/server/node/reads.test.ts',
     edits: [
       [
@@ -78,7 +78,7 @@ export const node = [
     id: 'read-local',
     bug: 'a read without a revision is served from local state',
     source: 'Jepsen etcd 2014',
-    file: 'src/server/api/rpc/common/pending-requests.js',
+    file: 'src/server/api/rpc/common/pending-requests.ts',
     test: 'test/server/api/rpc/native.test.ts',
     edits: [['client.node.read(pending);', 'pending.onReady(client.node.view());']],
   },
@@ -86,7 +86,7 @@ export const node = [
     id: 'apply-by-chance',
     bug: 'applying an entry is not deterministic',
     source: 'etcd#18667; etcd#13766',
-    file: 'src/server/node/applier.js',
+    file: 'src/server/node/applier.ts',
     edits: [
       [
         'const { state, reply, events, skippedEventsPrefix } = result;',
@@ -98,7 +98,7 @@ export const node = [
     id: 'jump-is-forgotten',
     bug: 'a write whose entry is covered by an installed snapshot is treated as lost and forwarded again',
     source: 'etcd#14890',
-    file: 'src/server/node/loop.js',
+    file: 'src/server/node/loop.ts',
     test: 'test/server/node/loop.test.ts',
     edits: [['writes.onSnapshotInstalled();', '']],
   },
@@ -106,12 +106,12 @@ export const node = [
     id: 'snapshot-of-older-state',
     bug: 'a snapshot contains a state older than its index',
     source: 'etcd 3.5 postmortem; ZOOKEEPER-3127',
-    file: 'src/server/node/snapshots/writer.js',
+    file: 'src/server/node/snapshots/writer.ts',
     test: 'test/server/node/snapshots.test.ts',
     edits: [
       [
-        'onApplied() {',
-        'onApplied() {\n        this.before = this.latest;\n        this.latest = this.#deps.applier.state;',
+        'onApplied(): void {',
+        'onApplied(): void { this.before = this.latest; this.latest = this.#deps.applier.state;',
       ],
       [
         'this.#writeAndCompactLog(applier.state, ',
@@ -123,17 +123,17 @@ export const node = [
     id: 'snapshots-overlap',
     bug: 'a snapshot starts while the previous one is still being written',
     source: 'etcd#18055',
-    file: 'src/server/node/snapshots/writer.js',
+    file: 'src/server/node/snapshots/writer.ts',
     test: 'test/server/node/snapshot-writer.test.ts',
     edits: [
-      ['return (!this.isBusy &&', 'return ('],
+      ['return (\n      !this.isBusy &&', 'return ('],
       ['if (this.isBusy || (meta.index', 'if ((meta.index'],
     ],
   },
   {
     id: 'batch-of-any-boot',
     bug: 'a rejection meant for a previous boot is accepted, so an appended write is forwarded again',
-    file: 'src/server/node/writes/proposals.js',
+    file: 'src/server/node/writes/proposals.ts',
     test: 'test/server/node/writes.test.ts',
     edits: [['const before = boot * batchesPerBoot;', 'const before = 0 * boot;']],
   },
@@ -141,16 +141,16 @@ export const node = [
     id: 'read-numbers-of-any-boot',
     bug: 'a read response meant for a previous boot is accepted',
     source: 'etcd#20418',
-    file: 'src/core/raft/state.js',
+    file: 'src/core/raft/state.ts',
     test: 'test/core/raft/paper.test.ts',
     edits: [
       ['const requestNumber = options.bootNumber * readsPerBoot;', 'const requestNumber = 0;'],
     ],
     also: [
       {
-        file: 'src/core/raft/reads.js',
+        file: 'src/core/raft/reads.ts',
         test: 'test/core/raft/paper.test.ts',
-        edits: [['if (m.index !== null && m.term !== raft.term)\n        return;', '']],
+        edits: [['if (m.index !== null && m.term !== raft.term) return;', '']],
       },
     ],
   },
@@ -158,7 +158,7 @@ export const node = [
     id: 'read-joins-asked-round',
     bug: 'a read uses a read index that was requested before the read arrived',
     source: 'etcd#20418',
-    file: 'src/server/node/reads/reads.js',
+    file: 'src/server/node/reads/reads.ts',
     test: 'test/server/node/reads.test.ts',
     edits: [
       [
@@ -170,7 +170,7 @@ export const node = [
   {
     id: 'digest-trust-leader',
     bug: "a node is marked as diverged based on the leader's digest alone",
-    file: 'src/server/node/integrity/digest-exchange.js',
+    file: 'src/server/node/integrity/digest-exchange.ts',
     test: 'test/server/node/digest-exchange.test.ts',
     edits: [
       [
@@ -182,7 +182,7 @@ export const node = [
   {
     id: 'digest-majority-of-heard',
     bug: 'a majority of the responding voters, not of all voters, marks a node as diverged',
-    file: 'src/server/node/integrity/digest-comparison.js',
+    file: 'src/server/node/integrity/digest-comparison.ts',
     test: 'test/server/node/digest-comparison.test.ts',
     edits: [
       [
@@ -194,7 +194,7 @@ export const node = [
   {
     id: 'digest-any-index',
     bug: 'digests taken at different indexes are compared',
-    file: 'src/server/node/integrity/digest-comparison.js',
+    file: 'src/server/node/integrity/digest-comparison.ts',
     test: 'test/server/node/digest-comparison.test.ts',
     edits: [
       [`const key = \`\${index} \${behaviourVersion}\``, `const key = \`\${behaviourVersion}\``],
@@ -203,21 +203,21 @@ export const node = [
   {
     id: 'condemned-serves',
     bug: 'a diverged node serves clients',
-    file: 'src/server/node/node.js',
+    file: 'src/server/node/node.ts',
     test: 'test/server/node/digest-exchange.test.ts',
     edits: [['this.#components.quarantine.divergence === null &&', '']],
   },
   {
     id: 'local-read-of-unconfirmed-tail',
     bug: 'a restarted node serves paths that the unconfirmed end of its log changes',
-    file: 'src/server/node/reads/local-read-gate.js',
+    file: 'src/server/node/reads/local-read-gate.ts',
     test: 'test/sim/local-reads.test.ts',
     edits: [['phase.changes.affects(path)', 'false']],
   },
   {
     id: 'local-read-during-replay',
     bug: 'a restarted node serves local reads from its snapshot before it has applied its log',
-    file: 'src/server/node/reads/local-read-gate.js',
+    file: 'src/server/node/reads/local-read-gate.ts',
     edits: [['return replayingError;', 'return null;']],
   },
 ];

@@ -4,7 +4,7 @@ export const recipes = [
     id: 'progress-of-the-tree',
     bug: "a watch is sent the tree's latest revision as progress while events are still pending",
     source: 'etcd#15220; etcd robustness tests (bookmarkable)',
-    file: 'src/server/api/rpc/common/event-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.ts',
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
@@ -17,15 +17,15 @@ export const recipes = [
     id: 'stream-repeats-last',
     bug: 'a stalled watch is sent its last event again, which the client library hides',
     source: 'etcd robustness tests (unique)',
-    file: 'src/server/api/rpc/common/event-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.ts',
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
-        'this.#send([event], event.revision);\n        this.#nextRevision = revisionAfter(event);',
-        'this.#send([event], event.revision);\n        this.#nextRevision = event.revision;',
+        'this.#send([event], event.revision);\n    this.#nextRevision = revisionAfter(event);',
+        'this.#send([event], event.revision);\n    this.#nextRevision = event.revision;',
       ],
       [
-        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');\n        this.#nextRevision = event.revision;",
+        "assert(\n      event.revision >= this.#nextRevision,\n      'W2: a watch must not receive a duplicate or older event',\n    );\n    this.#nextRevision = event.revision;",
         '',
       ],
     ],
@@ -33,7 +33,7 @@ export const recipes = [
   {
     id: 'renew-only-asks',
     bug: 'a manual renewal only queries the remaining time of the lease',
-    file: 'src/client/leases/leases.js',
+    file: 'src/client/leases/leases.ts',
     test: 'test/client/leases.test.ts',
     edits: [['leases: [toLeaseId(lease)], renew }', 'leases: [toLeaseId(lease)], renew: false }']],
   },
@@ -41,7 +41,7 @@ export const recipes = [
     id: 'renew-counted-from-answer',
     bug: 'the client times a manual renewal from the response instead of the request',
     source: 'etcd#9395',
-    file: 'src/client/leases/leases.js',
+    file: 'src/client/leases/leases.ts',
     test: 'test/client/leases.test.ts',
     edits: [
       [
@@ -55,11 +55,11 @@ export const recipes = [
     bug: 'a lease that was renewed before its expiry check is never checked again',
     // An expiry with an unknown outcome is not such a bug: a leader loses no appended entry within its term, so
     // a proposed expiry is eventually applied. It is rejected only when 64 MiB are already in flight.
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/leases.test.ts',
     edits: [
       [
-        'leadership.queue.add(id, endMs);\n            if (this.#needsFirstLoggedDeadline(lease))',
+        'leadership.queue.add(id, endMs);\n      if (this.#needsFirstLoggedDeadline(lease))',
         'if (this.#needsFirstLoggedDeadline(lease))',
       ],
     ],
@@ -67,21 +67,21 @@ export const recipes = [
   {
     id: 'age-of-what-waited',
     bug: 'a stalled node treats messages queued during the stall as fresh',
-    file: 'src/server/node/loop.js',
+    file: 'src/server/node/loop.ts',
     test: 'test/server/lifecycle/age.test.ts',
     edits: [['nowMs, liveness.messagesReadThroughMs', 'nowMs, nowMs']],
   },
   {
     id: 'age-of-a-leader-is-none',
     bug: 'a partitioned leader reports its state as fresh until it steps down',
-    file: 'src/server/node/node.js',
+    file: 'src/server/node/node.ts',
     test: 'test/server/lifecycle/age.test.ts',
     edits: [['stateAge.leaderAgeMs(this.id, raft, reached, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',
     bug: 'a newly started node reports the time since the last heartbeat as the age of its state',
-    file: 'src/server/node/node.js',
+    file: 'src/server/node/node.ts',
     test: 'test/server/node/cluster.test.ts',
     edits: [
       [
@@ -93,14 +93,14 @@ export const recipes = [
   {
     id: 'rounds-wait-for-answers',
     bug: 'read rounds are checked only on a later acknowledgement, even after the voters change',
-    file: 'src/core/raft/reads.js',
+    file: 'src/core/raft/reads.ts',
     test: 'test/core/raft/paper.test.ts',
-    edits: [['if (reads.pendingRounds.length > 0)\n        finishReadRounds(raft, leader);', '']],
+    edits: [['if (reads.pendingRounds.length > 0) finishReadRounds(raft, leader);', '']],
   },
   {
     id: 'age-of-silence-alone',
     bug: 'a lagging node reports the time since it last heard from the leader as the age of its state',
-    file: 'src/server/node/reads/state-age.js',
+    file: 'src/server/node/reads/state-age.ts',
     test: 'test/server/node/components.test.ts',
     edits: [['this.#reports.findIndex(({ index }) => index > applied.index)', '-1']],
   },
@@ -108,7 +108,7 @@ export const recipes = [
     id: 'lock-without-guard',
     bug: 'the guard given to a lock holder always passes',
     source: 'etcd#22082, #11457; Kleppmann 2016',
-    file: 'src/client/locks/queue.js',
+    file: 'src/client/locks/queue.ts',
     test: 'test/client/locks/lock.test.ts',
     edits: [
       [
@@ -122,14 +122,14 @@ export const recipes = [
     bug: "a shard's checkpoint is written without the guard of its lock",
     source: 'Kleppmann 2016',
     wanted: { shards: true },
-    file: 'src/client/share/run-shard.js',
+    file: 'src/client/share/run-shard.ts',
     edits: [['{ ...bounds, guard }', '{ ...bounds }']],
   },
   {
     id: 'lock-next-is-first',
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
-    file: 'src/client/locks/queue.js',
+    file: 'src/client/locks/queue.ts',
     test: 'test/client/locks/lock.test.ts',
     edits: [
       [

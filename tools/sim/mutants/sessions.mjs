@@ -4,12 +4,12 @@ export const sessions = [
     id: 'keepalive-without-round',
     bug: 'a leader acknowledges a keep-alive without confirming its leadership',
     source: 'etcd#15247',
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/leases.test.ts',
     edits: [
       [
-        'this.#deps.owner.read({\n            onReady: () => {',
-        'void ({ read: (waiter) => waiter.onReady() }).read({\n            onReady: () => {',
+        'this.#deps.owner.read({\n      onReady: () => {',
+        'void ({ read: (waiter) => waiter.onReady() }).read({\n      onReady: () => {',
       ],
     ],
   },
@@ -17,17 +17,17 @@ export const sessions = [
     id: 'expire-by-deposed',
     bug: 'a lease expiry from a deposed leader takes effect in a later term',
     source: 'etcd#15247',
-    file: 'src/core/tree/apply.js',
+    file: 'src/core/tree/apply.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [['if (change.term !== term) {', 'if (change.term < term) {']],
     also: [
       {
-        file: 'src/server/node/leases/leases.js',
+        file: 'src/server/node/leases/leases.ts',
         test: 'test/server/node/leases.test.ts',
         edits: [
           [
-            '        const leadership = this.#currentLeadership();\n        if (leadership === null)\n            return;\n        const nowMs',
-            '        const leadership = this.#leadership;\n        if (leadership === null)\n            return;\n        const nowMs',
+            'const leadership = this.#currentLeadership();\n    if (leadership === null) return;\n    const nowMs',
+            'const leadership = this.#leadership;\n    if (leadership === null) return;\n    const nowMs',
           ],
         ],
       },
@@ -37,7 +37,7 @@ export const sessions = [
     id: 'expiry-keeps-answering',
     bug: "a keep-alive is acknowledged after the lease's expiry was proposed",
     source: 'etcd#9395',
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/leases.test.ts',
     edits: [[' || leadership.expiringLeases.has(id))', ')']],
   },
@@ -45,7 +45,7 @@ export const sessions = [
     id: 'new-leader-keeps-old-ends',
     bug: 'a new leader does not extend leases by their full length',
     source: 'etcd#9395',
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/leases.test.ts',
     edits: [
       [
@@ -57,7 +57,7 @@ export const sessions = [
   {
     id: 'renewal-beyond-deadline',
     bug: 'a keep-alive of a long lease is acknowledged without raising its deadline',
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/lease-deadlines.test.ts',
     edits: [
       ['deadline === null || deadline - time < lengthMs + marginMs', 'deadline === null'],
@@ -67,7 +67,7 @@ export const sessions = [
   {
     id: 'new-leader-ignores-deadlines',
     bug: 'a new leader grants long leases their full length again',
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/lease-deadlines.test.ts',
     edits: [['Math.min(lengthMs, deadline - startClusterTime)', 'lengthMs']],
   },
@@ -75,7 +75,7 @@ export const sessions = [
     id: 'renewal-is-not-kept',
     bug: 'a keep-alive is acknowledged but does not extend the lease',
     source: 'etcd#9395',
-    file: 'src/server/node/leases/leases.js',
+    file: 'src/server/node/leases/leases.ts',
     test: 'test/server/node/leases.test.ts',
     edits: [['leadership.expiryMsByLease.set(id, renewedMs);', '']],
   },
@@ -83,7 +83,7 @@ export const sessions = [
     id: 'session-forgets-on-snapshot',
     bug: 'a snapshot omits the cached responses of sessions',
     source: 'etcd#14890',
-    file: 'src/core/tree/snapshot/leases-reader.js',
+    file: 'src/core/tree/snapshot/leases-reader.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
@@ -96,12 +96,12 @@ export const sessions = [
     id: 'reply-not-remembered',
     bug: 'a session does not cache the response to a rejected request',
     source: 'etcd#18424; Raft 8',
-    file: 'src/core/tree/apply.js',
+    file: 'src/core/tree/apply.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
-        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    return finishRejected(draft, state, change, envelope, reply);",
-        "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    return finish(draft, state, change, state, reply);",
+        "const reply: Reply = { kind: 'refused', code, detail, revision: draft.revision };\n  return finishRejected(draft, state, change, envelope, reply);",
+        "const reply: Reply = { kind: 'refused', code, detail, revision: draft.revision };\n  return finish(draft, state, change, state, reply);",
       ],
     ],
   },
@@ -109,7 +109,7 @@ export const sessions = [
     id: 'acked-request-runs',
     bug: 'a request is executed although its response was already acknowledged',
     source: 'etcd#14890',
-    file: 'src/core/tree/commands/sessions.js',
+    file: 'src/core/tree/commands/sessions.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
@@ -117,7 +117,7 @@ export const sessions = [
         'if (seq < from + window)',
       ],
       [
-        "assert(seq >= ackedBelow && replies.length <= window, 'S1: saved replies must be within the window');",
+        "assert(\n    seq >= ackedBelow && replies.length <= window,\n    'S1: saved replies must be within the window',\n  );",
         '',
       ],
     ],
@@ -125,12 +125,12 @@ export const sessions = [
   {
     id: 'window-unchecked',
     bug: "a request beyond its session's window is executed",
-    file: 'src/core/tree/commands/sessions.js',
+    file: 'src/core/tree/commands/sessions.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
       ['&& seq < from + window)', ')'],
       [
-        "assert(seq >= ackedBelow && replies.length <= window, 'S1: saved replies must be within the window');",
+        "assert(\n    seq >= ackedBelow && replies.length <= window,\n    'S1: saved replies must be within the window',\n  );",
         '',
       ],
     ],
@@ -138,7 +138,7 @@ export const sessions = [
   {
     id: 'session-lost-runs-new',
     bug: 'a request from an expired session is executed as a new one',
-    file: 'src/core/tree/commands/sessions.js',
+    file: 'src/core/tree/commands/sessions.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
       ["return { kind: 'refused', code: 'ERR_SESSION_LOST', detail, revision };", 'return null;'],
@@ -148,12 +148,12 @@ export const sessions = [
     id: 'retry-with-new-number',
     bug: 'the client retries a write with a new sequence number after losing the response',
     source: 'etcd#14890, #18424',
-    file: 'src/client/transport/call.js',
+    file: 'src/client/transport/call.ts',
     test: 'test/client/sessions.test.ts',
     edits: [
       [
-        '                return;\n            }\n        }\n        this.#submit();\n    }\n    onRefused(failure) {',
-        '                return;\n            }\n            this.#releaseNumber();\n            return this.#acquireNumber();\n        }\n        this.#submit();\n    }\n    onRefused(failure) {',
+        'return;\n      }\n    }\n    this.#submit();\n  }\n\n  onRefused(failure: ClusterError): void {',
+        'return;\n      } this.#releaseNumber(); return this.#acquireNumber(); }\n    this.#submit();\n  }\n\n  onRefused(failure: ClusterError): void {',
       ],
     ],
   },
@@ -161,7 +161,7 @@ export const sessions = [
     id: 'lost-session-is-not-done',
     bug: 'the client retries a write in a new session although an earlier attempt may have been applied',
     source: 'etcd#18424',
-    file: 'src/client/transport/retry.js',
+    file: 'src/client/transport/retry.ts',
     test: 'test/client/retry.test.ts',
     edits: [["return mayHaveRun ? 'fail' : 'newSession';", "return 'newSession';"]],
   },
@@ -169,7 +169,7 @@ export const sessions = [
     id: 'txn-half-applied',
     bug: 'a transaction is not rolled back when one of its writes is rejected',
     source: 'etcd robustness tests (atomic)',
-    file: 'src/core/tree/commands/transaction.js',
+    file: 'src/core/tree/commands/transaction.ts',
     test: 'test/core/tree/transactions.test.ts',
     edits: [
       [
@@ -181,7 +181,7 @@ export const sessions = [
   {
     id: 'txn-compares-after-ops',
     bug: 'a transaction chooses its branch after the first write',
-    file: 'src/core/tree/commands/transaction.js',
+    file: 'src/core/tree/commands/transaction.ts',
     test: 'test/core/tree/transactions.test.ts',
     edits: [
       [
@@ -193,7 +193,7 @@ export const sessions = [
   {
     id: 'txn-reads-state-before',
     bug: "a read in a transaction does not see that transaction's writes",
-    file: 'src/core/tree/commands/transaction.js',
+    file: 'src/core/tree/commands/transaction.ts',
     test: 'test/core/tree/transactions.test.ts',
     edits: [
       ['const file = needed ?? null;', 'const file = state.files.get(operation.path) ?? null;'],
@@ -203,7 +203,7 @@ export const sessions = [
     id: 'txn-created-is-changed',
     bug: 'a comparison of the created revision uses the changed revision',
     source: 'etcd#11457',
-    file: 'src/core/tree/commands/transaction.js',
+    file: 'src/core/tree/commands/transaction.ts',
     test: 'test/core/tree/transactions.test.ts',
     edits: [
       [
@@ -215,7 +215,7 @@ export const sessions = [
   {
     id: 'sequence-by-count',
     bug: 'a sequence name is derived from the number of files in its directory',
-    file: 'src/core/tree/commands/operations.js',
+    file: 'src/core/tree/commands/operations.ts',
     test: 'test/core/tree/enqueue.test.ts',
     edits: [
       [
@@ -228,12 +228,12 @@ export const sessions = [
     id: 'counter-twice-on-retry',
     bug: 'the client retries a counter update without a session after getting no response',
     source: 'etcd#14890',
-    file: 'src/client/transport/call.js',
+    file: 'src/client/transport/call.ts',
     test: 'test/client/sessions.test.ts',
     edits: [
       [
-        '        this.#submit();\n    }\n    onRefused(failure) {',
-        "        if (this.#plan.errorPrefix.startsWith('Cannot count'))\n            this.#requestNumber = null;\n        this.#submit();\n    }\n    onRefused(failure) {",
+        'this.#submit();\n  }\n\n  onRefused(failure: ClusterError): void {',
+        "        if (this.#plan.errorPrefix.startsWith('Cannot count')) this.#requestNumber = null; this.#submit();\n  }\n\n  onRefused(failure: ClusterError): void {",
       ],
     ],
   },
@@ -241,7 +241,7 @@ export const sessions = [
     id: 'lease-counted-from-answer',
     bug: 'the client times a lease from the keep-alive response instead of the request',
     source: 'etcd#9395',
-    file: 'src/client/leases/keep-alives.js',
+    file: 'src/client/leases/keep-alives.ts',
     test: 'test/client/leases.test.ts',
     edits: [
       [
@@ -253,7 +253,7 @@ export const sessions = [
   {
     id: 'grant-counted-from-last-copy',
     bug: 'the client times a new lease from its last retry, although an earlier attempt may have granted it',
-    file: 'src/client/leases/leases.js',
+    file: 'src/client/leases/leases.ts',
     test: 'test/client/leases.test.ts',
     edits: [['call.sentAt.firstMs', 'call.sentAt.lastMs']],
   },
@@ -261,7 +261,7 @@ export const sessions = [
     id: 'watch-resumes-after-transaction-part',
     bug: 'the client resumes a watch after a transaction whose events it received only in part',
     source: 'etcd#15271',
-    file: 'src/client/data/watch.js',
+    file: 'src/client/data/watch.ts',
     test: 'test/client/watch.test.ts',
     edits: [
       [
@@ -274,7 +274,7 @@ export const sessions = [
     id: 'lease-files-stay',
     bug: 'the last file of a lease survives its expiry',
     source: 'etcd#11456',
-    file: 'src/core/tree/draft.js',
+    file: 'src/core/tree/draft.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
@@ -286,7 +286,7 @@ export const sessions = [
   {
     id: 'lease-of-others',
     bug: 'any client that knows a lease id can revoke the lease',
-    file: 'src/core/tree/lease.js',
+    file: 'src/core/tree/lease.ts',
     test: 'test/core/tree/authors.test.ts',
     edits: [["by === null || by.name === ''", "true || by.name === ''"]],
   },
@@ -294,13 +294,10 @@ export const sessions = [
     id: 'attach-without-lease',
     bug: 'a file can be attached to a lease that does not exist',
     source: 'etcd#11456',
-    file: 'src/core/tree/commands/operations.js',
+    file: 'src/core/tree/commands/operations.ts',
     test: 'test/core/tree/sessions.test.ts',
     edits: [
-      [
-        'if (lease === undefined)\n        return noSuchLease(id);',
-        'if (lease === undefined)\n        return null;',
-      ],
+      ['if (lease === undefined) return noSuchLease(id);', 'if (lease === undefined) return null;'],
       [
         "draft.set(path, body, lease === 'kept' ? old?.lease : lease, old);",
         "draft.set(path, body, lease === 'kept' ? old?.lease : draft.lease(lease) && lease, old);",
@@ -310,7 +307,7 @@ export const sessions = [
   {
     id: 'local-read-goes-back',
     bug: 'a local read returns an older state than its client has already seen',
-    file: 'src/client/transport/requests.js',
+    file: 'src/client/transport/requests.ts',
     test: 'test/client/reads.test.ts',
     edits: [['least: Math.max(least, this.#highestSeenRevision) }', 'least: Math.max(least, 0) }']],
   },

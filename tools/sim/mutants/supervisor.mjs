@@ -1,5 +1,5 @@
 // Bugs in the decisions of `doozer run`.
-const state = (name) => `src/agent/run-state/${name}.js`;
+const state = (name) => `src/agent/run-state/${name}.ts`;
 
 const bugs = [
   {
@@ -11,7 +11,7 @@ const bugs = [
   {
     id: 'lease-needs-supervisor',
     bug: 'only the supervisor stops a program whose lease runs out',
-    file: 'sim/supervised/host.js',
+    file: 'sim/supervised/host.ts',
     edits: [['this.#killAtMs = killAtMs;', 'this.#killAtMs = null;']],
   },
   {
@@ -112,7 +112,7 @@ const bugs = [
   {
     id: 'loss-is-silent',
     bug: 'a start from a save that was not final does not say so',
-    file: 'src/agent/run-loop/data-sync.js',
+    file: 'src/agent/run-loop/data-sync.ts',
     edits: [['isFinal !== false && !ranOn', 'true']],
   },
   {
@@ -139,7 +139,7 @@ const bugs = [
     id: 'registry-keeps-passing',
     bug: 'a successor leaves a dead program registered as passing',
     file: state('recover'),
-    edits: [['if (lease !== null)\n', 'if (false)\n']],
+    edits: [['if (lease !== null)', 'if (false)']],
     also: [{ file: state('transitions'), edits: [['run.lease !== null :', 'false :']] }],
   },
 ];

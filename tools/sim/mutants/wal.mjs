@@ -4,29 +4,27 @@ export const wal = [
     id: 'no-sync',
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1',
-    file: 'src/server/wal/log.js',
+    file: 'src/server/wal/log.ts',
     test: 'test/server/wal/scenarios.test.ts',
-    edits: [['[ringEntry]);\n        await this.#activeFile.sync();', '[ringEntry]);']],
+    edits: [['[ringEntry]);\n    await this.#activeFile.sync();', '[ringEntry]);']],
   },
   {
     id: 'no-ring',
     bug: 'recovery cannot distinguish a torn record from a corrupt one',
     source: 'etcd#11488; Alagappan et al., FAST 2018',
-    file: 'src/server/wal/log.js',
+    file: 'src/server/wal/log.ts',
     test: 'test/server/wal/scenarios.test.ts',
-    edits: [
-      ['if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [ringEntry]);', ''],
-    ],
+    edits: [['if (!this.#isSoleVoter) await this.#activeFile.write(slot, [ringEntry]);', '']],
   },
   {
     id: 'truncate-rotten',
     bug: 'a corrupt tail is truncated as if it were torn',
     source: 'etcd#6515, #11488',
-    file: 'src/server/wal/recovery/examine.js',
+    file: 'src/server/wal/recovery/examine.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
-        'const evidence = findMostUpToDate([\n        state.suspect,\n        scannedLog.suspect,\n        findSnapshotConflict(snapshot, scannedLog),\n    ]);',
+        'const evidence = findMostUpToDate([\n    state.suspect,\n    scannedLog.suspect,\n    findSnapshotConflict(snapshot, scannedLog),\n  ]);',
         'const evidence = state.suspect;',
       ],
     ],
@@ -35,7 +33,7 @@ export const wal = [
     id: 'overruled-end-believed',
     bug: 'recovery ranks a log end that a later leader overwrote above its replacement, and reports it as lost',
     source: 'Raft 5.3',
-    file: 'src/server/wal/recovery/recovery.js',
+    file: 'src/server/wal/recovery/recovery.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       ['suspect: { index: nextIndex(lastPosition.index), term: lastPosition.term }', 'suspect'],
@@ -44,7 +42,7 @@ export const wal = [
   {
     id: 'one-slot-of-hard-state',
     bug: 'the term and vote are stored in one slot instead of two',
-    file: 'src/server/wal/hard-state.js',
+    file: 'src/server/wal/hard-state.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
@@ -57,11 +55,11 @@ export const wal = [
     id: 'hard-state-without-sync',
     bug: 'the term and vote are acknowledged without a sync',
     source: 'Raft figure 2',
-    file: 'src/server/wal/hard-state.js',
+    file: 'src/server/wal/hard-state.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
-        'await this.#file.write(slot * slotBytes, [bytes]);\n            await this.#file.sync();',
+        'await this.#file.write(slot * slotBytes, [bytes]);\n      await this.#file.sync();',
         'await this.#file.write(slot * slotBytes, [bytes]);',
       ],
     ],
@@ -69,11 +67,11 @@ export const wal = [
   {
     id: 'segment-name-not-synced',
     bug: 'the directory is not synced after a segment is created',
-    file: 'src/server/wal/segments.js',
+    file: 'src/server/wal/segments.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
-        'await disk.rename(preparedSegmentPath, path);\n    await disk.syncDirectory(dataDirNames.log);',
+        'await disk.rename(preparedSegmentPath, path);\n  await disk.syncDirectory(dataDirNames.log);',
         'await disk.rename(preparedSegmentPath, path);',
       ],
     ],
@@ -82,11 +80,11 @@ export const wal = [
     id: 'snapshot-not-synced',
     bug: 'a snapshot is renamed before its contents are synced',
     source: 'ZOOKEEPER-2325',
-    file: 'src/server/wal/snapshots.js',
+    file: 'src/server/wal/snapshots.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
-        'await this.#appendToFile(trailer);\n        await this.#file.sync();',
+        'await this.#appendToFile(trailer);\n    await this.#file.sync();',
         'await this.#appendToFile(trailer);',
       ],
     ],
@@ -95,7 +93,7 @@ export const wal = [
     id: 'compact-too-far',
     bug: 'the log is compacted before the covering snapshot is durable',
     source: 'etcd#17780, #4220',
-    file: 'src/server/wal/log.js',
+    file: 'src/server/wal/log.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
@@ -105,7 +103,7 @@ export const wal = [
     ],
     also: [
       {
-        file: 'src/server/node/snapshots/writer.js',
+        file: 'src/server/node/snapshots/writer.ts',
         test: 'test/server/node/snapshot-writer.test.ts',
         edits: [
           [
@@ -120,19 +118,19 @@ export const wal = [
     id: 'sync-retried',
     bug: 'a failed sync is retried and its success is trusted',
     source: 'fsyncgate; Rebello et al., ATC 2020',
-    file: 'src/server/wal/log.js',
+    file: 'src/server/wal/log.ts',
     test: 'test/server/wal/fail-stop.test.ts',
     edits: [
       [
-        '[ringEntry]);\n        await this.#activeFile.sync();',
-        '[ringEntry]);\n        await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
+        '[ringEntry]);\n    await this.#activeFile.sync();',
+        '[ringEntry]);\n    await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
       ],
     ],
   },
   {
     id: 'boot-not-raised',
     bug: 'a restart does not increment the boot number',
-    file: 'src/server/wal/wal.js',
+    file: 'src/server/wal/wal.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
@@ -145,11 +143,11 @@ export const wal = [
     id: 'checksum-ignored',
     bug: 'record checksums are not verified',
     source: 'etcd#14098; Jepsen NATS',
-    file: 'src/server/wal/recovery/segment-scanner.js',
+    file: 'src/server/wal/recovery/segment-scanner.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
-        'if (crc32(this.#window.subarray(i + 4, bodyEnd), this.#checksumSeed) !== checksum)\n            return null;',
+        'if (crc32(this.#window.subarray(i + 4, bodyEnd), this.#checksumSeed) !== checksum) return null;',
         '',
       ],
     ],
@@ -158,7 +156,7 @@ export const wal = [
     id: 'identity-first',
     bug: 'the identity file is written before the data directory is complete',
     source: 'etcd#12578, #16596',
-    file: 'src/server/wal/wal.js',
+    file: 'src/server/wal/wal.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [['await this.#clearInterruptedFirstStart();', 'await this.#writeIdentity(identity);']],
   },
@@ -166,7 +164,7 @@ export const wal = [
     id: 'snapshot-ahead-of-term',
     bug: 'a node starts from a snapshot whose term is above the persisted term',
     source: 'ZOOKEEPER-2354',
-    file: 'src/server/wal/wal.js',
+    file: 'src/server/wal/wal.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [['const raised = snapshot.term > hardState.state.term;', 'const raised = false;']],
   },
@@ -174,7 +172,7 @@ export const wal = [
     id: 'snapshot-pieces-unchecked',
     bug: 'a snapshot is read without verifying its checksums and digest',
     source: 'etcd 3.5 postmortem',
-    file: 'src/server/wal/format/snapshot-format.js',
+    file: 'src/server/wal/format/snapshot-format.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
@@ -184,7 +182,7 @@ export const wal = [
     ],
     also: [
       {
-        file: 'src/core/tree/snapshot/decoder.js',
+        file: 'src/core/tree/snapshot/decoder.ts',
         test: 'test/core/tree/snapshot.test.ts',
         edits: [['if (!sameBytes(encodeDigest(digest), this.#expectedDigest)) {', 'if (false) {']],
       },
@@ -194,7 +192,7 @@ export const wal = [
     id: 'lost-snapshot-is-no-snapshot',
     bug: 'a missing or damaged snapshot is treated as if none had been written',
     source: 'ZOOKEEPER-2325',
-    file: 'src/server/wal/recovery/recovery.js',
+    file: 'src/server/wal/recovery/recovery.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [
       ["throw dataLostError(damaged ?? damage, 'some data of this node is lost');", 'return [];'],
@@ -204,7 +202,7 @@ export const wal = [
     id: 'full-cuts-snapshot',
     bug: 'a snapshot cut short by a full disk still replaces the log',
     source: 'etcd#3591, #5518',
-    file: 'src/server/wal/snapshots.js',
+    file: 'src/server/wal/snapshots.ts',
     test: 'test/server/wal/full-disk.test.ts',
     edits: [
       [
@@ -217,7 +215,7 @@ export const wal = [
     id: 'tail-not-cleared',
     bug: 'stale bytes after the end of the log are not cleared',
     source: 'etcd#6515',
-    file: 'src/server/wal/recovery/repair.js',
+    file: 'src/server/wal/recovery/repair.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [['await fillZero(file, lastSyncMark.offset, nonZeroEndOffset);', '']],
   },
@@ -225,14 +223,14 @@ export const wal = [
     id: 'page-cache-believed',
     bug: 'a restarted node treats data from the page cache as durable',
     source: 'Rebello et al., ATC 2020',
-    file: 'src/server/wal/wal.js',
+    file: 'src/server/wal/wal.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [['await rewriteTail(disk, scannedLog);', '']],
   },
   {
     id: 'written-again-in-place',
     bug: 'recovery rewrites records in place, so a power failure can tear them',
-    file: 'src/server/wal/recovery/rewrite-tail.js',
+    file: 'src/server/wal/recovery/rewrite-tail.ts',
     test: 'test/server/wal/scenarios.test.ts',
     edits: [['writeWrapped(disk, tailCopyPath, format, encode(tailCopy))', 'Promise.resolve()']],
   },

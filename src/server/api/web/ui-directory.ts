@@ -1,2 +1,2 @@
-/** The bundle of `src/web`. The build writes it next to this module and next to the bundle. */
-export const uiDirectory: URL = new URL('./ui/', import.meta.url);
+/** The bundle of `src/web`. The build makes this URL relative to the bundles. */
+export const uiDirectory: URL = new URL('../../../../dist/lib/ui/', import.meta.url);

@@ -37,11 +37,11 @@ it('restores the mode and owner of the directory itself', async () => {
 it('moves read-only directories and ignores lost+found without root @slow', async () => {
   const top = dirname(machines().folder('a').root);
   chmodSync(top, 0o777);
-  const built = (file: string) => new URL(`../../../../dist/src/${file}`, import.meta.url);
+  const toUrl = (file: string) => new URL(`../../../../src/${file}`, import.meta.url);
   const script = `
     import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
-    import { KeptDirectory } from '${built('agent/supervisor/keep/kept-directory.js')}';
-    import { DirectoryStore } from '${built('io/object-store/directory-store.js')}';
+    import { KeptDirectory } from '${toUrl('agent/supervisor/keep/kept-directory.ts')}';
+    import { DirectoryStore } from '${toUrl('io/object-store/directory-store.ts')}';
     if (process.getuid() === 0) process.setuid(65534);
     for (const path of ['store', 'a/docs/old', 'a/lost+found', 'b/lost+found']) mkdirSync(path, { recursive: true });
     writeFileSync('a/docs/old/file', '');

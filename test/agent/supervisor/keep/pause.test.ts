@@ -40,11 +40,11 @@ it('resumes the program if the supervisor is killed during the pause', async () 
   const { pid = 0 } = spawn('sleep', ['1000'], { stdio: 'ignore' });
   const program = readProcess(pid);
   onTestFinished(() => program !== null && signalIfAlive(program, 'SIGKILL'));
-  const built = (file: string) =>
-    new URL(`../../../../dist/src/agent/supervisor/${file}`, import.meta.url);
+  const toUrl = (file: string) =>
+    new URL(`../../../../src/agent/supervisor/${file}`, import.meta.url);
   const script = `
-    import { whilePaused } from '${built('keep/copy.js')}';
-    import { readProcess } from '${built('processes.js')}';
+    import { whilePaused } from '${toUrl('keep/copy.ts')}';
+    import { readProcess } from '${toUrl('processes.ts')}';
     whilePaused(() => [readProcess(${pid})], () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
   `;
   const supervisor = spawn(process.execPath, ['--input-type=module', '-e', script], {

@@ -1,5 +1,5 @@
 // Benchmarks the codecs of the legacy protocol, the native protocol and log entries.
-import { loadModule } from '../../dist.mjs';
+import { loadModule } from '../../load-module.mjs';
 import { entryOf } from '../entries.mjs';
 
 const protocol = await loadModule('protocol');

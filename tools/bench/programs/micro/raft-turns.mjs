@@ -1,6 +1,6 @@
 // Runs three Raft cores in memory with instant disks and links. Measures their total cost of
 // committing a batch of 1 or 64 proposals on all three.
-import { loadModule } from '../../dist.mjs';
+import { loadModule } from '../../load-module.mjs';
 
 const { limits, createPrng } = await loadModule('base');
 const { Raft } = await loadModule('core/raft');

@@ -1,6 +1,7 @@
 // Benchmarks set, get and walk on a tree of 100,000 files.
-import { loadModule } from '../../dist.mjs';
+
 import { benchFilePath } from '../../folder.mjs';
+import { loadModule } from '../../load-module.mjs';
 import { envelopeOf } from '../entries.mjs';
 
 const { apply, emptyTree, fileAt, walk } = await loadModule('core/tree');

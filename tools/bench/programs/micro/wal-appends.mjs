@@ -1,7 +1,7 @@
 // Benchmarks durable appends of 300-byte entries to the write-ahead log on a real disk, in batches
 // of 1 and 64.
 import { join } from 'node:path';
-import { loadModule } from '../../dist.mjs';
+import { loadModule } from '../../load-module.mjs';
 import { entryOf, node } from '../entries.mjs';
 
 const { openDisk } = await loadModule('io/system');
