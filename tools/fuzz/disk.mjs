@@ -1,6 +1,6 @@
 import { load } from './load.mjs';
 
-const { memoryDisk } = await load('sim/disk/memory-disk');
+const { memoryDisk } = await import('../../sim/disk/memory-disk.ts');
 
 /** A mutated size must fail a write, and not exhaust the memory. */
 const fileBytesMax = 16 * 1024 * 1024;

@@ -1,2 +1,2 @@
-/** Imports a built module by its path below `src/`, without the extension. */
+/** Imports a file of the source, which may be inside a module. */
 export const load = (path) => import(new URL(`../../src/${path}.ts`, import.meta.url).href);
