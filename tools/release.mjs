@@ -9,17 +9,24 @@ import { pack } from './lib/pack.mjs';
 import { hashFile, writeTarball } from './release/archive.mjs';
 import { architectures, nodeSite } from './release/targets.mjs';
 
-const usage = `usage: npm run release -- [--arch ${Object.keys(architectures).join('|')}]... [--out DIRECTORY] [--offline | --test-site URL]`;
+const usage = `usage: npm run release -- [--arch ${Object.keys(architectures).join('|')}]... [--npm-only] [--out DIRECTORY] [--offline | --test-site URL]`;
 
 function parseOptions() {
   const options = {
     arch: { type: 'string', multiple: true, default: Object.keys(architectures) },
+    'npm-only': { type: 'boolean', default: false },
     out: { type: 'string' },
     offline: { type: 'boolean', default: false },
     'test-site': { type: 'string' },
   };
   try {
-    const { arch, offline, out, 'test-site': url } = parseArgs({ options }).values;
+    const {
+      arch,
+      offline,
+      out,
+      'npm-only': isNpmOnly,
+      'test-site': url,
+    } = parseArgs({ options }).values;
     const unknown = arch.find((name) => !Object.hasOwn(architectures, name));
     if (unknown !== undefined) throw new Error(`Unknown architecture "${unknown}"`);
     if (url !== undefined && offline)
@@ -31,7 +38,12 @@ function parseOptions() {
     const defaultOut = join(top, 'dist', isTest ? 'test-release' : 'release');
     // npm runs scripts in the root of the project, wherever the user is.
     const directory = resolve(process.env.INIT_CWD ?? '.', out ?? defaultOut);
-    return { names: new Set(arch), out: directory, isTest, nodeSite: offline ? null : site };
+    return {
+      names: new Set(isNpmOnly ? [] : arch),
+      out: directory,
+      isTest,
+      nodeSite: offline ? null : site,
+    };
   } catch (error) {
     console.error(`${error.message}\n${usage}`);
     process.exit(2);
@@ -51,18 +63,21 @@ async function release({ names, ...options }, scratch) {
   mkdirSync(out, { recursive: true });
   // Only a complete run leaves checksums.
   rmSync(sums, { force: true });
-  const npmArchive = pack(scratch);
   const lines = [];
+  const record = (file) => {
+    lines.push(`${hashFile(file)}  ${basename(file)}\n`);
+    console.log(file);
+  };
+  const npmArchive = pack(out);
+  record(npmArchive);
+  record(pack(out, join(top, 'dist', 'client')));
   for (const name of names) {
     const work = join(scratch, name);
     const build = { ...options, architecture: architectures[name], version, work };
     const tree = await assembleTree(build, npmArchive);
     const tarball = join(out, `${basename(tree)}.tar.gz`);
     writeTarball(tarball, work, basename(tree));
-    for (const file of [tarball, writeDeb(build, tree), writeImage(build, tree)]) {
-      lines.push(`${hashFile(file)}  ${basename(file)}\n`);
-      console.log(file);
-    }
+    for (const file of [tarball, writeDeb(build, tree), writeImage(build, tree)]) record(file);
   }
   writeFileSync(sums, lines.join(''));
   console.log(sums);

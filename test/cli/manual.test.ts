@@ -23,7 +23,7 @@ const plain = (text: string): string =>
     .replaceAll(/\s+/g, ' ');
 
 describe('the man pages', () => {
-  it.each(Object.keys(written))('%s is up to date (run "npm run generate:man")', (file) => {
+  it.each(Object.keys(written))('%s is up to date (run "npm run generate")', (file) => {
     expect(read(file)).toBe(written[file]);
   });
 

@@ -10,7 +10,7 @@ import { scale } from '../support/scale.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 
-/** The number of command lines to try. `npm run test:random-lines` raises it to ten thousand. */
+/** The number of command lines to try. `RANDOM_LINES=10000` raises it. */
 const numRuns = Number(process.env['RANDOM_LINES'] ?? scale(200, 60));
 const timeoutMs = 300_000 + numRuns * 400;
 /** A command that is still running after this long is assumed to be blocking, and gets Ctrl-C. */

@@ -12,7 +12,8 @@ const writtenPorts = ['8046', '8047', '8048', '8045', '8000', '8001', '8002', '8
 /** Creates a built clone whose `npm start` uses other ports. */
 function createClone(withFreePorts: (path: string) => string): string {
   const clone = mkdtempSync(join(tmpdir(), 'doozer-readme-'));
-  for (const name of ['bin', 'dist', 'node_modules']) symlinkSync(resolve(name), join(clone, name));
+  for (const name of ['bin', 'dist', 'src', 'node_modules'])
+    symlinkSync(resolve(name), join(clone, name));
   for (const name of ['package.json', 'tools/lib/files.mjs', 'tools/lib/tether.mjs'])
     cpSync(name, join(clone, name));
   writeFileSync(join(clone, 'tools/start.mjs'), withFreePorts('tools/start.mjs'));
@@ -77,14 +78,14 @@ it.runIf(hasPrograms('bash'))(
     await killNode();
 
     expect(await run(apply)).toContain('+ greeting: "hello"');
-    writeFileSync(join(clone, 'greeter.mts'), program);
-    // The second copy runs in a project as `npm init -y` creates it, whose .ts files are CommonJS.
+    writeFileSync(join(clone, 'greeter.ts'), program);
+    // The second copy runs in a project of its own.
     await run(
-      `mkdir -p own/node_modules; ln -s ${clone} own/node_modules/doozer; cp greeter.mts own`,
+      `mkdir -p own/node_modules; ln -s ${clone} own/node_modules/doozer; cp greeter.ts own`,
     );
-    writeFileSync(join(clone, 'own/package.json'), '{ "name": "own", "type": "commonjs" }');
+    writeFileSync(join(clone, 'own/package.json'), '{ "name": "own", "type": "module" }');
     const startGreeter = (log: string, directory = '.') =>
-      run(`node --import tsx ${directory}/greeter.mts >${log} 2>&1 & echo $!`);
+      run(`node ${directory}/greeter.ts >${log} 2>&1 & echo $!`);
     const holder = Number(await startGreeter('first.log'));
     await eventually('cat first.log').toContain(`hello from process ${holder}`);
     const waiter = Number(await startGreeter('second.log', 'own'));

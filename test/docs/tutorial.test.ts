@@ -1,10 +1,12 @@
 // @slow
 // Runs the commands of the first two pages of the manual in a shell, against real nodes on free ports.
+import { execSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { createNpmEnv } from '../../tools/lib/npm-env.mjs';
 import { hasPrograms } from '../support/programs.ts';
 import { startShell } from './shell.ts';
 
@@ -39,8 +41,9 @@ function createProject(): string {
   const modules = join(directory, 'node_modules');
   mkdirSync(join(modules, '.bin'), { recursive: true });
   symlinkSync(resolve('.'), join(modules, 'doozer'));
-  for (const name of ['zod', 'tsx'])
-    symlinkSync(resolve('node_modules', name), join(modules, name));
+  symlinkSync(resolve('node_modules/zod'), join(modules, 'zod'));
+  const [init] = /npm init .*/.exec(readFileSync('docs/tutorial.md', 'utf8'))!;
+  execSync(init, { cwd: directory, env: createNpmEnv() });
   for (const name of ['doozer', 'doozerd'])
     symlinkSync(resolve(`bin/${name}.js`), join(modules, '.bin', name));
   return directory;

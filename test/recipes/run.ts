@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { transformSync } from 'esbuild';
+import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
 import { top } from '../../tools/lib/files.mjs';
@@ -10,23 +10,19 @@ import { until } from '../support/until.ts';
 export const directory = new URL('../../docs/guides/recipes/', import.meta.url);
 
 /**
- * Compiles a recipe, which is faster than starting tsx. `NAME+VARIANT`
- * applies one of `variants`. Returns the path of the program.
+ * Returns the path of a recipe, which Node runs as it is. `NAME+VARIANT` writes a copy with one of
+ * `variants`.
  */
-export function compileRecipe(name: string): string {
+export function locateRecipe(name: string): string {
   const [recipe, variant] = name.split('+');
-  const project = join(top, 'dist', 'recipes');
+  const original = fileURLToPath(new URL(`${recipe}.mts`, directory));
+  if (variant === undefined) return original;
+  // Inside this package, the copy can import it by name.
+  const project = join(top, 'tmp', 'recipes');
   mkdirSync(project, { recursive: true });
-  const source = readFileSync(new URL(`${recipe}.mts`, directory), 'utf8').replace(
-    "'doozer'",
-    "'../lib/doozer.js'",
-  );
-  const program = join(project, `${name}.mjs`);
+  const program = join(project, `${name}.mts`);
   const partial = `${program}.${process.pid}`;
-  writeFileSync(
-    partial,
-    transformSync(variants[variant]?.(source) ?? source, { loader: 'ts' }).code,
-  );
+  writeFileSync(partial, variants[variant](readFileSync(original, 'utf8')));
   renameSync(partial, program);
   return program;
 }
@@ -47,7 +43,7 @@ const variants = {
 /** Starts a recipe, which is killed when the test ends. `ended` resolves with its output and exit status. */
 export function startRecipe(address: string, name: string, ...args: string[]) {
   const env = { ...process.env, DOOZER_URI: `doozer:?ca=${address}` };
-  const child = spawn(process.execPath, [compileRecipe(name), ...args], { env });
+  const child = spawn(process.execPath, [locateRecipe(name), ...args], { env });
   let output = '';
   let hasEnded = false;
   for (const stream of [child.stdout, child.stderr]) {

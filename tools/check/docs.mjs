@@ -98,7 +98,7 @@ function checkNames() {
       ...allMatches(text, /^```\w*\n(.*?)^```/gms),
     ];
     for (const words of code.flatMap((block) => block.replaceAll('\\\n', ' ').split('\n'))) {
-      const [, file] = /^((?:src|test|tools|docs|firedrills|bin)\/[\w./-]+)$/.exec(words) ?? [];
+      const [, file] = /^((?:src|sim|test|tools|docs|firedrills|bin)\/[\w./-]+)$/.exec(words) ?? [];
       if (file !== undefined && !existsSync(join(top, file))) fault(page, `${file} does not exist`);
       for (const script of allMatches(words, /\bnpm run ([\w:-]+)/g)) {
         if (!(script in scripts)) fault(page, `there is no script "${script}"`);

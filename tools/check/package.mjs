@@ -1,20 +1,15 @@
-// Checks the published package. Builds it, compares the API reference pages with its exports, and
+// Checks the published package. Needs a build. Compares the API reference pages with its exports, and
 // packs it as `npm publish` would. publint and attw then verify that every path in package.json
 // exists and that the types resolve correctly.
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { differences } from '../generate/api-report.mjs';
-import { top } from '../lib/files.mjs';
 import { pack } from '../lib/pack.mjs';
 import { runAll } from '../lib/run-all.mjs';
 
-/** The number of diff lines to print. `git diff` shows all of them after `npm run generate:api`. */
+/** The number of diff lines to print. `git diff` shows all of them after `npm run generate`. */
 const shownLines = 40;
-
-const built = spawnSync(process.execPath, [join(top, 'tools', 'build.mjs')], { stdio: 'inherit' });
-if (built.status !== 0) process.exit(built.status ?? 1);
 
 const lines = differences();
 const count = (sign) => lines.filter((line) => line.startsWith(sign)).length;
@@ -24,11 +19,9 @@ if (lines.length > 0) {
   );
   for (const line of lines.slice(0, shownLines)) console.error(`  ${line}`);
   if (lines.length > shownLines) console.error(`  and ${lines.length - shownLines} more lines`);
-  console.error('If the API change is intended, run `npm run generate:api` and commit the pages.');
+  console.error('If the API change is intended, run `npm run generate` and commit the pages.');
 }
 
-// Show the tools' output only on failure.
-process.env.CHECK_BRIEF = '1';
 const folder = mkdtempSync(join(tmpdir(), 'doozer-pack-'));
 try {
   const archive = pack(folder);

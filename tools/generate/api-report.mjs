@@ -3,7 +3,7 @@
 // does the same for 'doozer/node', omitting what the first page covers. Any API change therefore
 // shows up in review.
 //
-// `npm run generate:api` writes the pages. `npm run check:package` fails if they are out of date.
+// `npm run generate` writes the pages. `npm run check -- package` fails if they are out of date.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -174,7 +174,7 @@ const pages = [
     entry: 'dist/lib/types/client/connect/index.d.ts',
     head: `# Client API reference
 
-Generated from the build by \`npm run generate:api\`; do not edit. See [client.md](../guides/client.md) for a guide. Each entry shows
+Generated from the build by \`npm run generate\`; do not edit. See [client.md](../guides/client.md) for a guide. Each entry shows
 the first paragraph of its doc comment, the errors that it may throw, and whether it is deprecated.
 
 ## Exports of \`doozer\`
@@ -185,7 +185,7 @@ the first paragraph of its doc comment, the errors that it may throw, and whethe
     entry: 'dist/lib/types/server/embed/index.d.ts',
     head: `# Embedded node API reference
 
-Generated from the build by \`npm run generate:api\`; do not edit. See [embedding.md](../guides/embedding.md) for a guide. Names that
+Generated from the build by \`npm run generate\`; do not edit. See [embedding.md](../guides/embedding.md) for a guide. Names that
 \`doozer\` also exports are in [client-api.md](client-api.md).
 
 ## Exports of \`doozer/node\`

@@ -1,9 +1,7 @@
-// Runs commands in parallel, one per CPU, and prints the output of each when it exits: `node
-// tools/lib/run-all.mjs "tsc -p a" "tsc -p b"`
+// Runs commands in parallel, one per CPU.
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { top } from './files.mjs';
 
 const path = [join(top, 'node_modules', '.bin'), process.env.PATH].join(delimiter);
@@ -25,7 +23,7 @@ function runOne(command) {
 }
 
 /**
- * Runs named commands in parallel and prints their output without interleaving.
+ * Runs named commands in parallel and prints the output of each that fails.
  *
  * @param {readonly { name: string, command: string }[]} jobs
  * @returns {Promise<string[]>} the names of the jobs that failed
@@ -38,16 +36,9 @@ export async function runAll(jobs) {
       const { code, said, seconds } = await runOne(job.command);
       if (code !== 0) failed.push(job.name);
       console.log(`${code === 0 ? 'ok    ' : 'FAILED'} ${job.name} (${seconds} s)`);
-      if (said.trim() !== '' && (code !== 0 || !process.env.CHECK_BRIEF))
-        console.log(said.trimEnd());
+      if (said.trim() !== '' && code !== 0) console.log(said.trimEnd());
     }
   };
   await Promise.all(Array.from({ length: Math.min(jobs.length, availableParallelism()) }, worker));
   return failed;
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1]).href) {
-  const jobs = process.argv.slice(2).map((command) => ({ name: command, command }));
-  const failed = await runAll(jobs);
-  process.exitCode = failed.length > 0 ? 1 : 0;
 }

@@ -1,4 +1,4 @@
-// Writes the man pages and the table of doubts (`npm run generate:man`).
+// Writes the man pages and the table of doubts (`npm run generate`).
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -2,7 +2,7 @@
 // cluster, the last valid values apply.
 //
 //   echo 'currency: EUR' | doozer config apply /config/shop.yaml
-//   npx tsx config.mts
+//   node config.mts
 //   doozer config set /config/shop.yaml discount 0.1
 import { connect } from 'doozer';
 import { z } from 'zod';

@@ -1,6 +1,6 @@
 // A daily job that every machine starts and only one runs. Put the same line into each crontab:
 //
-//   0 3 * * *  cd /srv/shop && npx tsx cron.mts
+//   0 3 * * *  cd /srv/shop && node cron.mts
 //
 // During an outage of the cluster it retries for an hour. A job that loses its lock is run again, so it must be idempotent.
 import { setTimeout as sleep } from 'node:timers/promises';

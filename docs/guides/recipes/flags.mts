@@ -2,7 +2,7 @@
 // when the percentage rises. During an outage of the cluster the last known flags apply.
 //
 //   doozer put /flags/new-cart 25
-//   npx tsx flags.mts new-cart ada
+//   node flags.mts new-cart ada
 import { createHash } from 'node:crypto';
 import { connect, type FollowedFile } from 'doozer';
 

@@ -2,8 +2,8 @@
 // A task that awaits for ever leads for ever, so give each step a timeout. After an outage of the cluster, all copies
 // campaign again.
 //
-//   npx tsx leader.mts one &
-//   npx tsx leader.mts two
+//   node leader.mts one &
+//   node leader.mts two
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Leadership } from 'doozer';
 

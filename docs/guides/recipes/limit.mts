@@ -3,13 +3,13 @@
 // counters exist, and each takes one of the cluster's 100,000 leases for a minute, so give them a quota.
 //
 //   doozer quota /rate --files 50000
-//   npx tsx limit.mts ada 5
+//   node limit.mts ada 5
 import { createHash } from 'node:crypto';
 import { type Client, ClusterError, connect } from 'doozer';
 
 const [user = 'ada', max = '5'] = process.argv.slice(2);
 if (!/^[0-9]+$/.test(max)) {
-  console.error('usage: npx tsx limit.mts USER REQUESTS_PER_MINUTE');
+  console.error('usage: node limit.mts USER REQUESTS_PER_MINUTE');
   process.exit(1);
 }
 

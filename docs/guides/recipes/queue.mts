@@ -1,8 +1,8 @@
 // A job queue for any number of workers. If a worker dies or loses its lease during a job, the job is run again, so
 // jobs must be idempotent. A job that fails or kills its worker five times moves to /failed-jobs.
 //
-//   npx tsx queue.mts add "resize cat.jpg"
-//   npx tsx queue.mts work
+//   node queue.mts add "resize cat.jpg"
+//   node queue.mts work
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import {
@@ -37,7 +37,7 @@ if (action === 'add' && text !== '') {
 } else if (action === 'work') {
   await Promise.all([followJobs(), retry(runJobs)]);
 } else {
-  console.error('usage: npx tsx queue.mts add TEXT | work');
+  console.error('usage: node queue.mts add TEXT | work');
   process.exitCode = 1;
   await client.close();
 }

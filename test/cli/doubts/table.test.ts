@@ -56,7 +56,7 @@ test('the table names only commands that exist', () => {
   expect(named.filter((name) => !existing.includes(name))).toEqual([]);
 });
 
-test('the manual has the current table (npm run generate:man)', () => {
+test('the manual has the current table (npm run generate)', () => {
   const page = readFileSync(doubtsPage, 'utf8');
   expect(page).toBe(withDoubtsTable(page));
 });

@@ -1,7 +1,7 @@
 // The programs in docs/guides/recipes. A row's name starts with its recipe.
 import { expect } from 'vitest';
 import { put, when } from '../../../src/client/index.ts';
-import { compileRecipe } from '../../recipes/run.ts';
+import { locateRecipe } from '../../recipes/run.ts';
 import { eventually } from '../../support/until.ts';
 import { lastingLeaseMs } from '../real-cluster.ts';
 import { checkEffect, checkRead } from '../rules.ts';
@@ -10,7 +10,7 @@ import { followRow, type Rows, type Tools, untilEnded, untilNotQuiet } from './k
 import { followOutput, hasFailed, type Program, startAround, startScript } from './programs.ts';
 
 const startRecipe = (tools: Tools, name: string, ...args: string[]) =>
-  startScript(tools, compileRecipe(name), ...args);
+  startScript(tools, locateRecipe(name), ...args);
 
 /** Rule 4. A recipe that was working must also survive the outage, as its first lines promise. */
 async function untilResumed(
