@@ -1,4 +1,4 @@
-import { AssertionError, type LogIndex, noTime, type Term } from '../../src/base/index.ts';
+import { AssertionError, clusterTime, type LogIndex, type Term } from '../../src/base/index.ts';
 import {
   apply,
   type Change,
@@ -34,6 +34,7 @@ const ruleByCommand = {
   enqueue: 'sequence',
   revoke: 'lease',
   expire: 'lease',
+  expireFiles: 'expiry',
   checkpoint: 'lease',
   found: 'guard',
   publish: 'guard',
@@ -76,7 +77,7 @@ export type CommandCheckerDeps = {
  *   of snapshots, restarts and stops.
  * - `exactlyOnce`: a repeated session request gets the cached reply and has no effect. A request
  *   that cannot be told from an old one never runs (S1, S2).
- * - `transaction`, `sequence`, `counter`, `lease`, `guard`: each command is atomic, and its effect
+ * - `transaction`, `sequence`, `counter`, `lease`, `expiry`, `guard`: each command is atomic, and its effect
  *   and reply match the model.
  * - `model`: the final state of each node matches the model.
  * - `tree`: the final state is consistent (T1 to T7).
@@ -96,6 +97,9 @@ export class CommandChecker {
     let state = emptyTree();
     for (const made of committed.slice(1)) {
       const envelope = decodeEntryCommand(made);
+      const { tree } = this.#deps.referenceModel;
+      tree.clusterTime = Math.max(tree.clusterTime, made.time);
+      tree.behaviourVersion = state.behaviourVersion;
       const done = apply(state, toChange(made, envelope));
       for (const event of done.events) {
         const other = emitted.at(event.revision);
@@ -169,7 +173,8 @@ export class CommandChecker {
   }
 
   #countCoverage({ command }: CommandEnvelope, { requestStatus, reply }: ExpectedOutcome): void {
-    const { counts } = this.#deps;
+    const { counts, referenceModel } = this.#deps;
+    const lastEventCount = referenceModel.tree.lastCommandEvents.length;
     if (requestStatus === 'answered') counts.answeredAgain++;
     else if (requestStatus === 'lost') counts.sessionsLost++;
     else if (requestStatus === 'number') counts.numbersRefused++;
@@ -179,6 +184,7 @@ export class CommandChecker {
     if (command.kind === 'grant' || command.kind === 'enqueue') counts.leasesGranted++;
     else if (command.kind === 'revoke') counts.leasesRevoked++;
     else if (command.kind === 'expire') counts.leasesExpired += command.leases.length;
+    else if (command.kind === 'expireFiles') counts.filesExpired += lastEventCount;
     else if (command.kind === 'create') counts.sequences++;
     else if (command.kind === 'count') counts.counts++;
     else if (reply.kind === 'deleted') counts.subtreeFiles += reply.count;
@@ -235,10 +241,10 @@ export const decodeEntryCommand = ({ payload }: SeenEntry): CommandEnvelope | nu
   payload?.kind === 'command' ? decodeEnvelope(payload.bytes) : null;
 
 function toChange(
-  { index, term, membership }: SeenEntry,
+  { index, term, time, membership }: SeenEntry,
   envelope: CommandEnvelope | null,
 ): Change {
-  const at = { index: index as LogIndex, term: term as Term, time: noTime };
+  const at = { index: index as LogIndex, term: term as Term, time: clusterTime(time) };
   if (envelope !== null) return { ...at, body: { kind: 'command', envelope } };
   return {
     ...at,

@@ -42,6 +42,8 @@ export const countNames = [
   'leasesExpired',
   'leasesOutlived',
   'leasesAsked',
+  'filesExpired',
+  'filesOutlived',
   'ages',
   'turns',
   'turnsWritten',

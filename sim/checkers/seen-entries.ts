@@ -17,6 +17,8 @@ export type SeenEntry = {
    * `null` if the entry was written before the checkers started to observe the node that holds it.
    */
   payload: EntryPayload | null;
+  /** The leader's timestamp, or 0 while `payload` is `null`. */
+  time: number;
   /** The membership that the entry sets, if any. */
   membership: Membership | null;
   /** One bit for each node on which the entry was ever durable. */
@@ -47,6 +49,7 @@ function makeRoot(): SeenEntry {
     term: 0,
     previous: null,
     payload: null,
+    time: 0,
     membership: null,
     holders: 0,
   };
@@ -91,6 +94,7 @@ export class SeenEntries {
     }
     if (known.payload === null) {
       known.payload = entry;
+      known.time = entry.time;
     } else if (!isSamePayload(known.payload, entry)) {
       throw new Violation(
         'logMatching',
@@ -109,7 +113,7 @@ export class SeenEntries {
 
   #createEntry(
     { index, term }: { readonly index: number; readonly term: number },
-    payload: EntryPayload | null,
+    payload: Entry | null,
     previous: SeenEntry,
     nodeName: string,
   ): SeenEntry {
@@ -124,6 +128,7 @@ export class SeenEntries {
       term,
       previous,
       payload,
+      time: payload?.time ?? 0,
       membership: payload?.kind === 'membership' ? payload.membership : null,
       holders: 0,
     };

@@ -19,7 +19,7 @@ export type BootNumber = Brand<number, 'BootNumber'>;
 export type NodeId = Brand<string, 'NodeId'>;
 /** A cluster's permanent id: 80 random bits as 16 base32 characters. */
 export type ClusterId = Brand<string, 'ClusterId'>;
-/** A lease: the log index of the entry that granted it. 0 is "no lease". */
+/** A lease: the log index of the entry that granted it, or an expiry (`expiry.ts`). 0 is "no lease". */
 export type LeaseId = Brand<number, 'LeaseId'>;
 /** A session: the log index of the entry that opened it. 0 is "no session". */
 export type SessionId = Brand<number, 'SessionId'>;

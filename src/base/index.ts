@@ -67,6 +67,7 @@ export {
   rethrowAsPartial,
   shareErrorClass,
 } from './errors.ts';
+export { expiryAuthorName, getDeadline, getLeftMs, isExpiry, toExpiry } from './expiry.ts';
 export { base64Key, toExportText } from './export-format.ts';
 export { showFileName } from './file-name.ts';
 export type { HistogramView } from './histogram.ts';

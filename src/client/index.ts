@@ -8,6 +8,7 @@ export type { Admin } from './admin.ts';
 export { checkDuration } from './arguments/arguments.ts';
 export type { OptionRules } from './arguments/options.ts';
 export { captureOptions, checkOptionNames } from './arguments/options.ts';
+export type { TtlOptions } from './arguments/ttl.ts';
 export type { DeleteOptions, SetOptions } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
 export type { Config, ConfigOptions, ConfigStatus } from './config/config.ts';

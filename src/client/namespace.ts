@@ -1,4 +1,5 @@
-import { ClusterError } from '../base/index.ts';
+import { ClusterError, noLease } from '../base/index.ts';
+import type { NativeFile } from '../protocol/native/index.ts';
 import {
   checkFunction,
   checkInteger,
@@ -16,6 +17,7 @@ import {
   deleteTreeRules,
   grantRules,
   leadRules,
+  leaseRules,
   listRules,
   lockRules,
   loopRules,
@@ -23,6 +25,7 @@ import {
   watchRules,
 } from './arguments/options.ts';
 import { checkAbsolute, type PathPrefix } from './arguments/path-prefix.ts';
+import { parseTtlOptions, type TtlOptions } from './arguments/ttl.ts';
 import {
   type DeleteOptions,
   parseCountOptions,
@@ -36,9 +39,10 @@ import type { ClientComponents } from './components.ts';
 import { type Config, type ConfigOptions, openConfig } from './config/config.ts';
 import { validateJson } from './config/run-schema.ts';
 import { isSchema, type Schema, separateSchema } from './config/schema.ts';
-import { type Event, FileContent, WalkedFile } from './data/bodies.ts';
+import { type Event, FileContent, WalkedFile, withLeftMs } from './data/bodies.ts';
 import { cancellableIterator } from './data/cancellable-iterator.ts';
 import { registerChangesSource } from './data/changes.ts';
+import { countInWindow, countWithTtl } from './data/counters.ts';
 import { type FollowedFiles, followFiles } from './data/follow.ts';
 import type { Listing } from './data/listing.ts';
 import {
@@ -55,8 +59,6 @@ import {
 import { deleteTree, rootDeletionError } from './data/tree-deletion.ts';
 import { type Updater, updateFile } from './data/update.ts';
 import { Watches } from './data/watch.ts';
-import { countExpiring } from './leases/expiring-count.ts';
-import { writeExpiring } from './leases/expiring-write.ts';
 import {
   type Lease,
   type LeaseOptions,
@@ -65,8 +67,7 @@ import {
   toLiveLeaseId,
 } from './leases/lease.ts';
 import type { ClientLeases } from './leases/leases.ts';
-import { checkExpiryDuring } from './leases/permanent-counters.ts';
-import { countInWindow } from './leases/window-count.ts';
+import { orWithLease, rethrowWithUpgradeAdvice, setWithLease } from './leases/ttl-fallback.ts';
 import {
   type CampaignOptions,
   campaign,
@@ -119,6 +120,8 @@ import type {
   WatchOptions,
   WindowOptions,
 } from './types.ts';
+
+type SetWithTtl = Omit<Parameters<typeof setWithLease>[2], 'absolute'>;
 
 /**
  * The methods that work on paths. A `Client` is the namespace of the whole tree, and `namespace`
@@ -252,7 +255,7 @@ export class Namespace {
       captured,
     );
     const { ageMs, at } = reply;
-    const file = reply.revision === 0 ? null : new FileContent(reply);
+    const file = reply.revision === 0 ? null : new FileContent(withLeftMs(reply, reply.clusterMs));
     return { file, at, ageMs };
   }
 
@@ -260,7 +263,7 @@ export class Namespace {
    * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
    * on disk. The write is unconditional unless you pass `ifAbsent`, `ifRevision` or a guard. With a
    * `lease`, the file is deleted when the lease ends, and with a `ttl` after that time. A write
-   * with a `ttl` takes several requests, so await it before you write or delete the file.
+   * with neither makes the file permanent.
    *
    * Like every write, it accepts the `guard` of a lock, and then fails with ERR_LOCK_LOST unless that
    * lock is still held.
@@ -294,19 +297,8 @@ export class Namespace {
       terms as SetOptions,
       more as LeaseOptions,
     ]);
-    if (ttlMs !== null) {
-      const isUnconditional =
-        ifRevision === null && guard === -1 && this.#components.sendFenced === null;
-      const condition = ifRevision === null ? { guard } : { ifRevision };
-      const request = {
-        path: this.#prefix.prepend(path),
-        ttlMs,
-        stat: isUnconditional ? () => this.stat(path, options) : null,
-        write: (lease: number) => this.set(path, bytes, { ...options, ...condition, lease }),
-      };
-      const { deps, pendingWork } = this.#requests;
-      return pendingWork.track(() => writeExpiring(this.#leases, deps.clock, request, options));
-    }
+    if (ttlMs !== null)
+      return this.#setWithTtl({ action, path, bytes, guard, ifRevision, ttlMs }, options);
     if (ifRevision !== null) {
       const { lease, ...bounds } = options;
       return this.#writeIfRevision(
@@ -328,6 +320,28 @@ export class Namespace {
     return (await this.#sendWrite(action, request, options, { sizeBytes })).revision;
   }
 
+  #setWithTtl(write: SetWithTtl, options: CallOptions): Promise<number> {
+    const { action, bytes: body, guard, ifRevision, path, ttlMs } = write;
+    const sizeBytes = estimateWriteSize(action, path, body);
+    const absolute = this.#prefix.prepend(path);
+    const send = async (): Promise<number> => {
+      if (ifRevision !== null)
+        return this.#writeIfRevision(action, ifRevision, put(path, body, { ttlMs }), options);
+      const request = {
+        kind: 'set',
+        path: absolute,
+        body,
+        rev: guard,
+        lease: noLease,
+        ttlMs,
+      } as const;
+      return (await this.#sendWrite(action, request, options, { sizeBytes })).revision;
+    };
+    return orWithLease(this.#requests, write, send, () =>
+      setWithLease(this, this.#components, { ...write, absolute }, options),
+    );
+  }
+
   /**
    * Like `set`, but writes `value` as JSON.
    *
@@ -343,7 +357,7 @@ export class Namespace {
   /**
    * Reads the file at `path`, writes the body that `updater` returns, and starts again if another
    * client wrote in between. Returns the new file. If `updater` returns `null`, the file is deleted.
-   * The file keeps its lease unless you pass one, and an unchanged file is not written.
+   * The file keeps its expiry or lease unless you pass a lease, and an unchanged file is not written.
    *
    * `updater` may run several times, so it should have no side effects. `timeoutMs` applies to each
    * request.
@@ -369,7 +383,7 @@ export class Namespace {
       const [fenced, rest] = this.#fence<LeaseOptions>(options);
       return fenced.update(path, updater, rest);
     }
-    const captured = captureOptions(options, createRules);
+    const captured = captureOptions(options, leaseRules);
     checkFunction(updater, 'updater');
     const { deps, pendingWork } = this.#requests;
     return pendingWork.track(() => updateFile(this, deps, { path, updater }, captured));
@@ -458,10 +472,10 @@ export class Namespace {
   async createNumbered(
     prefix: string,
     body: Uint8Array | string,
-    options: Guarded<LeaseOptions> = {},
+    options: Guarded<LeaseOptions & TtlOptions> = {},
   ): Promise<Created> {
     if (hasLockGuard(options)) {
-      const [fenced, rest] = this.#fence<LeaseOptions>(options);
+      const [fenced, rest] = this.#fence<LeaseOptions & TtlOptions>(options);
       return fenced.createNumbered(prefix, body, rest);
     }
     const captured = captureOptions(options, createRules);
@@ -469,15 +483,21 @@ export class Namespace {
     const bytes = copyBody(body);
     const sizeBytes = estimateWriteSize(action, prefix, bytes);
     const lease = toLiveLeaseId(action, captured.lease);
+    const ttlMs = parseTtlOptions(captured);
     const request = {
       kind: 'create',
       prefix: this.#prefix.prepend(prefix),
       body: bytes,
       lease,
+      ...(ttlMs !== null && { ttlMs }),
     } as const;
-    const reply = await this.#sendWrite(action, request, captured, { sizeBytes });
-    const { path, revision } = this.#prefix.strip(reply);
-    return { path, revision };
+    try {
+      const reply = await this.#sendWrite(action, request, captured, { sizeBytes });
+      const { path, revision } = this.#prefix.strip(reply);
+      return { path, revision };
+    } catch (error) {
+      return rethrowWithUpgradeAdvice(action, error);
+    }
   }
 
   /**
@@ -499,9 +519,7 @@ export class Namespace {
     const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: guard } as const;
     const { revision, value } = await (ttlMs === null
       ? this.#sendWrite(action, request, captured)
-      : checkExpiryDuring(this.#requests, request.path, captured, () =>
-          countExpiring(this.#components, { action, request, ttlMs }, captured),
-        ));
+      : countWithTtl(this.#components, { action, request, ttlMs }, captured));
     return { value, revision };
   }
 
@@ -509,7 +527,7 @@ export class Namespace {
    * Like `count` with a `ttl`, for rate limits. It also returns the time until the counter expires, and
    * gives the `ttl` to an existing counter that has no expiry, as after a `set` to 0.
    *
-   * @throws The same errors as `count` and `get`.
+   * @throws The same errors as `count`.
    */
   async countInWindow(
     path: string,
@@ -546,8 +564,12 @@ export class Namespace {
     const action = 'Cannot run the transaction';
     const { callOptions, branches, sizeBytes } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...this.#prefix.prependToTransaction(branches) } as const;
-    const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
-    return toDecision(action, branches, reply) as Decision<T, F>;
+    try {
+      const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
+      return toDecision(action, branches, reply) as Decision<T, F>;
+    } catch (error) {
+      return rethrowWithUpgradeAdvice(action, error);
+    }
   }
 
   /**
@@ -855,7 +877,8 @@ export class Namespace {
     const { by, count, created, lease, revision, what } = reply;
     if (what === 'missing') return null;
     if (what === 'directory') return { kind: 'directory', count };
-    return { kind: 'file', revision, size: count, created, lease, by };
+    const file = { kind: 'file', revision, size: count, created, lease, by } as const;
+    return withLeftMs(file, reply.clusterMs);
   }
 
   /**
@@ -906,7 +929,9 @@ export class Namespace {
         const request = { kind: 'walk', glob: prefix.prepend(glob), ...part, after } as const;
         const page = await this.#requests.read(action, request, captured, freshness);
         onScopeId?.(page.scopeId ?? 0);
-        return { ...page, items: page.files.map((file) => new WalkedFile(prefix.strip(file))) };
+        const toFile = (file: NativeFile) =>
+          new WalkedFile(withLeftMs(prefix.strip(file), page.clusterMs));
+        return { ...page, items: page.files.map(toFile) };
       },
     );
   }

@@ -192,8 +192,10 @@ export type FileStat =
       readonly revision: number;
       readonly size: number;
       readonly created: number;
-      /** The id of the file's lease, or 0 if it has none. */
+      /** See `FileContent.lease`. */
       readonly lease: number;
+      /** For a file with a `ttl`: about how many milliseconds it has left. */
+      readonly leftMs?: number;
       /** See `FileContent.by`. */
       readonly by?: WrittenBy | null;
     }
@@ -208,11 +210,11 @@ export type Counted = { readonly value: number; readonly revision: number };
 
 /** The result of `Namespace.countInWindow`. */
 export type CountedInWindow = Counted & {
-  /** The milliseconds until the counter expires, or the whole `ttl` if the client cannot find that out. */
+  /** The milliseconds until the counter expires. For a counter with a lease, this may be too high. */
   readonly leftMs: number;
 };
 
-/** The options of `Namespace.countInWindow`: the window's length, from 1 s to 24 h, as in `'10m'` or in milliseconds. */
+/** The options of `Namespace.countInWindow`: the window's length, from 1 s to 366 days, as in `'10m'` or in milliseconds. */
 export type WindowOptions = CallOptions & ({ readonly ttl: string } | { readonly ttlMs: number });
 
 /** The options of `Namespace.count`. */
@@ -221,8 +223,7 @@ export type CountOptions = CallOptions & {
   readonly guard?: number;
   /**
    * If this call creates the counter, deletes it after this time, such as `'30s'` or `'10m'`. Later
-   * counts do not extend it. From 1 s to 24 h. Any other value, such as a number, is ignored with a
-   * warning.
+   * counts do not extend it. From 1 s to 366 days.
    */
   readonly ttl?: string;
   /** Like `ttl`, in milliseconds. */

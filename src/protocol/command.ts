@@ -102,7 +102,7 @@ const longBody: BinaryCodec<Uint8Array> = {
 };
 
 type ReadableCommand = Exclude<Command, { kind: 'unreadable' }>;
-type PlainSet = Omit<Extract<Write, { kind: 'set' }>, 'lease'>;
+type PlainSet = Omit<Extract<Write, { kind: 'set' }>, 'lease' | 'ttlMs'>;
 
 const writes = {
   /** Hand-written for speed, because most commands are sets. */
@@ -126,12 +126,44 @@ const writes = {
   leasedSet: kind(6, { lease: leaseId, guard: signed, path, body }),
   create: kind(7, { lease: leaseId, prefix, body }),
   count: kind(8, { guard: signed, delta: signed, path }),
+  setWithTtl: kind(20, { ttlMs: whole, guard: signed, path, body }, (from) => ({
+    kind: 'set',
+    ttlMs: from.u64(),
+    guard: from.i64(),
+    path: path.read(from),
+    body: from.restForRetention(),
+  })),
+  createWithTtl: kind(21, { ttlMs: whole, prefix, body }, (from) => ({
+    kind: 'create',
+    ttlMs: from.u64(),
+    prefix: prefix.read(from),
+    body: from.restForRetention(),
+  })),
+  countWithTtl: kind(
+    22,
+    { ttlMs: whole, isWindow: flag, guard: signed, delta: signed, path },
+    (from) => ({
+      kind: 'count',
+      ttlMs: from.u64(),
+      isWindow: from.flag(),
+      guard: from.i64(),
+      delta: from.i64(),
+      path: path.read(from),
+    }),
+  ),
 };
 
-/** On the wire, a `set` with a lease is a separate kind, and `create` always has a lease field. */
+/** A write with a time to live decodes to its plain kind. */
+type Decoded<Wire> = Exclude<Wire, { kind: `${string}WithTtl` }>;
+
+/**
+ * On the wire, a `set` with a lease and a write with a time to live are separate kinds, and `create`
+ * always has a lease field.
+ */
 function withLease(it: Write): OneOf<typeof writes>;
 function withLease(it: ReadableCommand): OneOf<typeof writes> | Exclude<ReadableCommand, Write>;
-function withLease(it: ReadableCommand) {
+function withLease(it: ReadableCommand): object {
+  if ('ttlMs' in it) return { isWindow: false, ...it, kind: `${it.kind}WithTtl` };
   if (it.kind === 'create') return { ...it, lease: it.lease ?? noLease };
   if (it.kind !== 'set') return it;
   const { lease = noLease } = it;
@@ -153,7 +185,7 @@ const operation: BinaryCodec<Operation> = {
     const inner = from.subReader(from.u32());
     const it = operations.read(number, inner);
     inner.expectEnd();
-    return it.kind === 'leasedSet' ? { ...it, kind: 'set' } : it;
+    return it.kind === 'leasedSet' ? { ...it, kind: 'set' } : (it as Decoded<typeof it>);
   },
 };
 
@@ -238,6 +270,7 @@ const commands = byKind({
   }),
   enqueue: kind(18, { lengthMs: whole, prefix, body }),
   expiringCount: kind(19, { lengthMs: whole, guard: signed, delta: signed, path }),
+  expireFiles: kind(23, { wallSeconds: u32, paths: list(path) }),
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: whole })) }),
   etcd: kind(16, { action: etcdAction }, (from) => ({
     kind: 'etcd',
@@ -343,7 +376,7 @@ function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   let command: Command;
   if (it.kind === 'leasedSet') command = { ...it, kind: 'set' };
   else if (it.kind === 'expiringCount') command = { ...it, kind: 'count' };
-  else command = it;
+  else command = it as Decoded<typeof it>;
   return { origin, session, seq, ackedBelow, by, wallSeconds, changeTag, command };
 }
 

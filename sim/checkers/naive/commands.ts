@@ -8,6 +8,7 @@ import type {
   OperationResult,
   Write,
 } from '../../../src/core/tree/index.ts';
+import { expiryBase, mayUseExpiry, startsWindow, toAskedLease } from './expiry.ts';
 import type { NaiveTree } from './tree.ts';
 
 /** The text that `/ctl/err` contains after each kind of rejection. */
@@ -24,7 +25,8 @@ export const errorTexts: Partial<Record<ErrorCode, string>> = {
 };
 
 export type WriteOutcome =
-  { readonly code: ErrorCode } | { readonly code: null; readonly value: number | null };
+  | { readonly code: ErrorCode }
+  | { readonly code: null; readonly value: number | null; readonly leftMs?: number };
 
 /** Returns true if the lease exists and the requester may use it. */
 export type HasLease = (lease: number) => boolean;
@@ -33,9 +35,11 @@ const done: WriteOutcome = { code: null, value: null };
 const refused = (code: ErrorCode): WriteOutcome => ({ code });
 
 export function write(tree: NaiveTree, hasLease: HasLease, command: Write): WriteOutcome {
+  const lease = command.kind === 'delete' ? 0 : toAskedLease(tree, command);
+  if (lease === null) return refused('ERR_BAD_ARGUMENT');
   switch (command.kind) {
     case 'set':
-      return put(tree, hasLease, command.path, command.body, command.guard, command.lease ?? 0);
+      return put(tree, hasLease, command.path, command.body, command.guard, lease);
     case 'delete': {
       const code = findWriteError(tree, command.path, command.guard);
       if (code !== null) return refused(code);
@@ -46,10 +50,10 @@ export function write(tree: NaiveTree, hasLease: HasLease, command: Write): Writ
       const suffix = `000000000000000${tree.revision + 1}`.slice(-16);
       const path = parsePath(`${command.prefix}${suffix}`);
       if (path === null) return refused('ERR_BAD_ARGUMENT');
-      return put(tree, hasLease, path, command.body, 0, command.lease ?? 0);
+      return put(tree, hasLease, path, command.body, 0, lease);
     }
     case 'count':
-      return count(tree, hasLease, command);
+      return count(tree, hasLease, command, startsWindow(tree, command) ? lease : 'kept');
   }
 }
 
@@ -63,7 +67,8 @@ function put(
 ): WriteOutcome {
   const code = findWriteError(tree, path, guard);
   if (code !== null) return refused(code);
-  if (lease !== 0 && lease !== 'kept' && !hasLease(lease)) return refused('ERR_NO_LEASE');
+  if (lease !== 0 && lease !== 'kept' && !hasLease(lease) && !mayUseExpiry(tree, path, lease))
+    return refused('ERR_NO_LEASE');
   tree.set(path, body, lease === 'kept' ? (tree.fileAt(path)?.lease ?? 0) : lease);
   return done;
 }
@@ -71,7 +76,8 @@ function put(
 function count(
   tree: NaiveTree,
   hasLease: HasLease,
-  { path, delta, guard }: Extract<Write, { kind: 'count' }>,
+  { path, delta, guard, ttlMs }: Extract<Write, { kind: 'count' }>,
+  lease: number | 'kept',
 ): WriteOutcome {
   const code = findWriteError(tree, path, guard);
   if (code !== null) return refused(code);
@@ -79,8 +85,12 @@ function count(
   const text = old === null ? '0' : decodeUtf8(old.body);
   const value = /^-?\d{1,16}$/.test(text) ? Number(text) + delta : Number.NaN;
   if (!Number.isSafeInteger(value)) return refused('ERR_BAD_ARGUMENT');
-  const outcome = put(tree, hasLease, path, utf8(`${value + 0}`), guard, 'kept');
-  return outcome.code === null ? { code: null, value: value + 0 } : outcome;
+  const outcome = put(tree, hasLease, path, utf8(`${value + 0}`), guard, lease);
+  if (outcome.code !== null) return outcome;
+  // The model does not predict the time that a real lease has left.
+  const deadline = (tree.fileAt(path)?.lease ?? 0) - expiryBase;
+  const leftMs = Math.max(0, deadline - tree.clusterTime);
+  return { code: null, value: value + 0, ...(ttlMs !== undefined && deadline >= 0 && { leftMs }) };
 }
 
 /**
@@ -146,7 +156,7 @@ function operate(
   return (
     outcome.value === null
       ? { kind: 'written', revision }
-      : { kind: 'counted', revision, value: outcome.value }
+      : { kind: 'counted', revision, value: outcome.value, leftMs: outcome.leftMs }
   ) as OperationResult;
 }
 

@@ -20,6 +20,7 @@ import {
 } from '../../../src/core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
 import { deleteTree } from './delete-tree.ts';
+import { expireFiles } from './expiry.ts';
 import { exceedsQuota } from './quotas.ts';
 import { NaiveTree } from './tree.ts';
 
@@ -170,10 +171,15 @@ export class ReferenceModel {
       case 'count': {
         const outcome = write(this.tree, this.#mayUseLease, command);
         if (outcome.code !== null) return this.#rollBackAndReject(outcome.code);
-        const { value } = outcome;
+        const { leftMs, value } = outcome;
         return value === null
           ? this.#createAppliedReply()
-          : { kind: 'counted', revision: this.#revision, value };
+          : {
+              kind: 'counted',
+              revision: this.#revision,
+              value,
+              ...(leftMs !== undefined && { leftMs }),
+            };
       }
       case 'nop':
         this.tree.nop();
@@ -195,6 +201,9 @@ export class ReferenceModel {
       case 'expire':
         if (command.term !== at.term) return this.#createRefusedReply('ERR_BAD_ARGUMENT');
         for (const id of command.leases) if (this.leases.has(id)) this.#endLease(id);
+        return this.#createAppliedReply();
+      case 'expireFiles':
+        expireFiles(this.tree, command);
         return this.#createAppliedReply();
       case 'checkpoint':
         // `LeaseChecker` checks deadlines by their effect.

@@ -27,6 +27,9 @@ type FileVersion = { readonly revision: number; readonly file: NaiveFile | null 
  * It can therefore be read at any revision.
  */
 export class NaiveTree {
+  /** Both are those of the current command. */
+  clusterTime = 0;
+  behaviourVersion = 0;
   readonly #events: Event[] = [];
   readonly #versionsByPath = new Map<string, FileVersion[]>();
   /** Maps a directory to all paths below it that ever held a file. */
@@ -160,7 +163,7 @@ export class NaiveTree {
       const { kind, path, body } = event;
       const before = this.fileAt(path, revision - 1);
       const previous = before && decodeUtf8(before.body);
-      const by = toWrittenBy(event);
+      const by = event.by?.name === '(expired)' ? null : toWrittenBy(event);
       this.#clientEventCache[revision] = {
         kind,
         path,

@@ -202,6 +202,17 @@ export const dataLimits = {
    * lease at its full length.
    */
   longLeaseMsMin: 60_000,
+  /**
+   * The range of a file's time to live, up to 366 days. Others are rejected. The tree checks both, so a
+   * change needs a behaviour version.
+   */
+  ttlMsMin: 1000,
+  ttlMsMax: 31_622_400_000,
+  /**
+   * While a file has a time to live, the leader writes the cluster time to the log at least this often. An
+   * election or a restore extends the file's life by up to as much.
+   */
+  expiryTimeIntervalMs: 60_000,
   /** Leases in one keep-alive request. A request with more is rejected. */
   keepAliveLeasesMax: 1024,
   /**

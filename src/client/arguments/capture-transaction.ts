@@ -36,7 +36,7 @@ const transactRules = {
   ...callRules,
   explain: (name) => {
     if (intendedOption(name, lists) !== null) return 'pass it in the first argument';
-    if (name === 'lease' || asksForTtl(name)) return 'pass a lease to put() or create()';
+    if (name === 'lease' || asksForTtl(name)) return 'pass it to an operation, such as put()';
     return adviseCompare(name);
   },
 } as const satisfies OptionRules;

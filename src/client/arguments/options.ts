@@ -125,10 +125,6 @@ export const adviseCompare = (name: string): string | undefined =>
 export const adviseGuard = (name: string): string | undefined =>
   isCondition(name) ? `use "guard", or ${compareAdvice}` : undefined;
 
-/** Returns advice for a time to live on a call that accepts `lease`. */
-export const adviseLease = (name: string): string | undefined =>
-  asksForTtl(name) ? 'pass a "lease", or use set(path, value, { ttl })' : undefined;
-
 export const callRules = { names: callOptionNames } as const satisfies OptionRules;
 
 export const releaseRules = { ...callRules, mayBeCallback: true } as const satisfies OptionRules;
@@ -157,9 +153,17 @@ export const setRules = {
   names: ['ttl', 'ttlMs', 'ifAbsent', 'lease', ...deleteRules.names],
 } as const satisfies OptionRules;
 
-export const createRules = {
+export const leaseRules = {
   names: ['lease', ...callOptionNames],
-  explain: (name) => adviseCompare(name) ?? adviseLease(name),
+  explain: (name) =>
+    asksForTtl(name)
+      ? 'the file keeps its expiry; to change that, use set(path, value, { ttl })'
+      : adviseCompare(name),
+} as const satisfies OptionRules;
+
+export const createRules = {
+  names: ['ttl', 'ttlMs', ...leaseRules.names],
+  explain: adviseCompare,
 } as const satisfies OptionRules;
 
 export const countRules = {

@@ -1,19 +1,19 @@
-import { limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
 import type { CallOptions, CountOptions, WindowOptions } from '../types.ts';
-import { checkInteger, checkLeaseLength } from './arguments.ts';
+import { checkInteger } from './arguments.ts';
 import {
   asksForTtl,
   callRules,
   captureOptions,
   countRules,
-  createRules,
   deleteRules,
   isCondition,
+  leaseRules,
   type OptionRules,
   setRules,
   windowRules,
 } from './options.ts';
+import { parseTtlOptions, type TtlOptions } from './ttl.ts';
 
 /** The condition of a write. Pass at most one; by default the write is unconditional. */
 type Condition = {
@@ -30,16 +30,10 @@ type Condition = {
 
 /** The options of `Namespace.set`. */
 export type SetOptions = LeaseOptions &
-  Condition & {
+  Condition &
+  TtlOptions & {
     /** Requires that the file does not exist. */
     readonly ifAbsent?: boolean;
-    /**
-     * Deletes the file after this time, such as `'30s'` or `'10m'`, unless it is written again. The
-     * file outlives the client. From 1 s to 24 h.
-     */
-    readonly ttl?: string;
-    /** Like `ttl`, in milliseconds. */
-    readonly ttlMs?: number;
   };
 
 /** The options of `Namespace.delete`. */
@@ -57,15 +51,8 @@ export function parseSetArguments(
   given: readonly [(SetOptions | number)?, LeaseOptions?],
 ): WriteArguments & { readonly ttlMs: number | null } {
   const { guard, ifRevision, options: all } = parseWriteArguments(given, setRules);
-  const { ttl, ttlMs, ...options }: SetOptions = all;
-  const parsed = { guard, ifRevision, options };
-  if (ttl === undefined && ttlMs === undefined) return { ...parsed, ttlMs: null };
-  const named = Object.keys(all).filter((name) => ['ttl', 'ttlMs', 'lease'].includes(name));
-  if (named.length > 1) throw new TypeError(`Pass only one of "${named.join('", "')}"`);
-  return {
-    ...parsed,
-    ttlMs: ttlMs === undefined ? parseTtl(ttl) : checkLeaseLength(ttlMs, 'ttlMs'),
-  };
+  const { ttl: _ttl, ttlMs: _ttlMs, ...options }: SetOptions = all;
+  return { guard, ifRevision, options, ttlMs: parseTtlOptions(all) };
 }
 
 /** Parses the options of `Namespace.count`. */
@@ -74,12 +61,16 @@ export function parseCountOptions(given: CountOptions): {
   readonly ttlMs: number | null;
   readonly options: CallOptions;
 } {
-  const { guard, ttl, ttlMs = null, ...options } = captureOptions(given, countRules);
-  const parsed = { guard: checkInteger(guard ?? -1, 'guard'), options };
-  if ((ttl ?? null) === null)
-    return { ...parsed, ttlMs: ttlMs === null ? null : checkLeaseLength(ttlMs, 'ttlMs') };
-  if (ttlMs !== null) throw new TypeError('Pass only one of "ttl", "ttlMs"');
-  return { ...parsed, ttlMs: parseTtl(ttl) };
+  const { guard, ttl, ttlMs, ...options } = captureOptions(given, countRules);
+  const life = {
+    ...((ttl ?? null) !== null && { ttl }),
+    ...((ttlMs ?? null) !== null && { ttlMs }),
+  };
+  return {
+    guard: checkInteger(guard ?? -1, 'guard'),
+    options,
+    ttlMs: parseTtlOptions(life as TtlOptions),
+  };
 }
 
 /** Parses the options of `Namespace.countInWindow`. */
@@ -88,23 +79,11 @@ export function parseWindowOptions(given: WindowOptions): {
   readonly options: CallOptions;
 } {
   const named: Omit<CountOptions, 'guard'> = given ?? {};
-  const { ttl, ttlMs, ...options } = captureOptions(named, windowRules);
-  if ((ttl === undefined) === (ttlMs === undefined))
-    throw new TypeError('Pass the length of the window as one of "ttl", "ttlMs"');
-  return { options, ttlMs: ttlMs === undefined ? parseTtl(ttl) : checkLeaseLength(ttlMs, 'ttlMs') };
-}
-
-/** Rejects a number, which means seconds in etcd and milliseconds in most Node libraries. */
-function parseTtl(ttl: unknown): number {
-  const ms = typeof ttl === 'string' ? parseLongDuration(ttl) : null;
-  const shown = typeof ttl === 'string' ? `"${truncateForMessage(ttl)}"` : String(ttl);
-  if (ms === null) {
-    throw new TypeError(
-      `The ttl must be a duration with a unit, such as "30s" or "10m", not ${shown}; for milliseconds, use "ttlMs"`,
-    );
-  }
-  if (ms >= limits.leaseLengthMsMin && ms <= limits.leaseLengthMsMax) return Math.ceil(ms);
-  throw new RangeError(`The ttl must be from "1s" to "24h", not ${shown}`);
+  const all = captureOptions(named, windowRules);
+  const { ttl: _ttl, ttlMs: _ttlMs, ...options } = all;
+  const ttlMs = parseTtlOptions(all);
+  if (ttlMs === null) throw new TypeError('Pass the length of the window as one of "ttl", "ttlMs"');
+  return { options, ttlMs };
 }
 
 /**
@@ -150,7 +129,7 @@ const optionsAfterGuard = (
   rules: OptionRules,
 ): LeaseOptions =>
   captureOptions(options, {
-    names: rules === setRules ? createRules.names : callRules.names,
+    names: rules === setRules ? leaseRules.names : callRules.names,
     explain: (name) =>
       isCondition(name) || (rules === setRules && asksForTtl(name))
         ? `the guard ${guard} is the condition of this write: pass the options in its place`

@@ -134,6 +134,7 @@ export type {
   ShardTask,
   ShareOptions,
   Transaction,
+  TtlOptions,
   Updater,
   WaitOptions,
   WalkedFile,

@@ -1,6 +1,8 @@
 import {
   decodeUtf8,
   errorMessage,
+  getLeftMs,
+  isExpiry,
   type LeaseId,
   type Revision,
   toExportText,
@@ -77,23 +79,40 @@ export class FileContent extends BodyReader {
   readonly revision: number;
   /** The revision that created the file. It changes if the file is deleted and created again. */
   readonly created: number;
-  /** The id of the lease that the file is attached to, or 0 if it has none. */
+  /**
+   * The id of the lease that the file is attached to, or 0 if the file is permanent. With a `ttl`, the id
+   * stands for the file's expiry: another write can use it, but it cannot be renewed or revoked.
+   */
   readonly lease: number;
+  /** For a file with a `ttl` from `get`, `read` or `walk`: about how many milliseconds it had left. */
+  declare readonly leftMs?: number;
   /**
    * The client that last wrote the file, or `null` if the cluster wrote it or the writer is
    * unknown.
    */
   declare readonly by?: WrittenBy | null;
 
-  constructor(file: Pick<FileContent, 'body' | 'revision' | 'created' | 'lease' | 'by'>) {
+  constructor(
+    file: Pick<FileContent, 'body' | 'revision' | 'created' | 'lease' | 'leftMs' | 'by'>,
+  ) {
     super();
     this.body = copyBytes(file.body);
     this.revision = file.revision;
     this.created = file.created;
     this.lease = file.lease;
+    if (file.leftMs !== undefined) this.leftMs = file.leftMs;
     if (file.by !== undefined) this.by = file.by;
   }
 }
+
+/** Adds the remaining time to a file that has an expiry. `clusterMs` is from the same reply. */
+export const withLeftMs = <Found extends { readonly lease: number }>(
+  file: Found,
+  clusterMs: number | undefined,
+): Found & { readonly leftMs?: number } =>
+  clusterMs !== undefined && isExpiry(file.lease)
+    ? { ...file, leftMs: getLeftMs(file.lease, clusterMs) }
+    : file;
 
 /** A file returned by `Namespace.walk`, with its path. */
 export class WalkedFile extends FileContent {

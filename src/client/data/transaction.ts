@@ -12,11 +12,10 @@ import { checkInteger, checkString, copyBody } from '../arguments/arguments.ts';
 import {
   adviseCompare,
   adviseGuard,
-  adviseLease,
-  asksForTtl,
   captureOptions,
   type OptionRules,
 } from '../arguments/options.ts';
+import { parseTtlOptions, type TtlOptions } from '../arguments/ttl.ts';
 import { isArrayCallback } from '../bind-methods.ts';
 import { type Lease, toLeaseId, toLiveLeaseId } from '../leases/lease.ts';
 import type { Counted, Created } from '../types.ts';
@@ -52,7 +51,7 @@ export type ResultOf<O extends Operation> =
   O extends OperationOf<'create'>
     ? Created
     : O extends OperationOf<'count'>
-      ? Counted
+      ? Counted & { readonly leftMs?: number }
       : O extends OperationOf<'get'>
         ? FileContent | null
         : { readonly revision: number };
@@ -124,7 +123,7 @@ export const when = {
   }),
 } as const;
 
-type WriteTerms = {
+type WriteTerms = TtlOptions & {
   /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
   readonly guard?: number;
   /** Requires that the file does not exist, like a guard of 0. */
@@ -134,28 +133,28 @@ type WriteTerms = {
 };
 
 const putRules = {
-  names: ['guard', 'ifAbsent', 'lease'],
-  explain: (name) =>
-    intendedOption(name, ['ifAbsent']) ? undefined : (adviseGuard(name) ?? adviseLease(name)),
+  names: ['guard', 'ifAbsent', 'lease', 'ttl', 'ttlMs'],
+  explain: (name) => (intendedOption(name, ['ifAbsent']) ? undefined : adviseGuard(name)),
 } as const satisfies OptionRules;
 const delRules = {
   names: ['guard'],
   explain: (name) => (name === 'recursive' ? 'del() deletes one file' : adviseGuard(name)),
 } as const satisfies OptionRules;
 const createRules = {
-  names: ['lease'],
-  explain: (name) => adviseCompare(name) ?? adviseLease(name),
+  names: ['lease', 'ttl', 'ttlMs'],
+  explain: adviseCompare,
 } as const satisfies OptionRules;
 const countRules = {
-  names: ['guard'],
-  explain: (name) =>
-    asksForTtl(name)
-      ? 'a transaction cannot make a counter expire; use client.count(path, delta, { ttl })'
-      : adviseGuard(name),
+  names: ['guard', 'ttl', 'ttlMs'],
+  explain: adviseGuard,
 } as const satisfies OptionRules;
 
-const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>
-  toLiveLeaseId(`Cannot write ${checkString(path, 'path')}`, lease);
+/** Returns the fields that decide when a written file is deleted. */
+function toLifeFields(path: string, terms: WriteTerms): { lease: LeaseId; ttlMs?: number } {
+  const ttlMs = parseTtlOptions(terms);
+  const lease = toLiveLeaseId(`Cannot write ${checkString(path, 'path')}`, terms.lease);
+  return ttlMs === null ? { lease } : { lease, ttlMs };
+}
 
 /**
  * Rejects `ifRevision`. If it were ignored, the operation would overwrite other clients' writes.
@@ -173,14 +172,15 @@ export const put = (
   terms: WriteTerms = {},
 ): OperationOf<'set'> => {
   rejectIfRevision(path, terms);
-  const { ifAbsent = false, guard = ifAbsent ? 0 : -1, lease } = captureOptions(terms, putRules);
+  const captured = captureOptions(terms, putRules);
+  const { ifAbsent = false, guard = ifAbsent ? 0 : -1 } = captured;
   if (ifAbsent && guard !== 0) throw new TypeError('Pass only one of "ifAbsent", "guard"');
   return {
     kind: 'set',
     path: checkPath(path),
     body: copyBody(body),
     rev: checkInteger(guard, 'guard'),
-    lease: leaseIdForWrite(path, lease),
+    ...toLifeFields(path, captured),
   };
 };
 
@@ -200,30 +200,33 @@ export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): Operat
 export const create = (
   prefix: string,
   body: Uint8Array | string,
-  terms: Pick<WriteTerms, 'lease'> = {},
+  terms: Pick<WriteTerms, 'lease' | 'ttl' | 'ttlMs'> = {},
 ): OperationOf<'create'> => ({
   kind: 'create',
   prefix: checkPath(prefix),
   body: copyBody(body),
-  lease: leaseIdForWrite(prefix, captureOptions(terms, createRules).lease),
+  ...toLifeFields(prefix, captureOptions(terms, createRules)),
 });
 
-function counterGuard(terms: Pick<WriteTerms, 'guard'>): number {
-  const { guard = -1 } = captureOptions(terms, countRules);
-  return guard;
-}
-
-/** Returns a transaction operation that adds to a counter, like `Namespace.count`. */
-export const count = (
+/**
+ * Returns a transaction operation that adds to a counter, like `Namespace.count`. With a `ttl` it is like
+ * `Namespace.countInWindow`, and its result has `leftMs`.
+ */
+export function count(
   path: string,
   delta: number,
-  terms: Pick<WriteTerms, 'guard'> = {},
-): OperationOf<'count'> => ({
-  kind: 'count',
-  path: checkPath(path),
-  delta: checkInteger(delta, 'delta'),
-  rev: checkInteger(counterGuard(terms), 'guard'),
-});
+  terms: Pick<WriteTerms, 'guard' | 'ttl' | 'ttlMs'> = {},
+): OperationOf<'count'> {
+  const captured = captureOptions(terms, countRules);
+  const ttlMs = parseTtlOptions(captured);
+  return {
+    kind: 'count',
+    path: checkPath(path),
+    delta: checkInteger(delta, 'delta'),
+    rev: checkInteger(captured.guard ?? -1, 'guard'),
+    ...(ttlMs !== null && { ttlMs, isWindow: true }),
+  };
+}
 
 /**
  * Returns a transaction operation that reads a file. It sees the earlier operations of its branch.
@@ -270,7 +273,11 @@ function toResult(
       return result.file === null ? null : new FileContent(result.file);
     case 'counted':
       if (operation.kind !== 'count') return undefined;
-      return { value: result.value, revision: result.revision };
+      return {
+        value: result.value,
+        revision: result.revision,
+        ...(result.leftMs !== undefined && { leftMs: result.leftMs }),
+      };
     case 'written': {
       if (operation.kind === 'get' || operation.kind === 'count') return undefined;
       const { revision } = result;

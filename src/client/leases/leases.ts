@@ -1,4 +1,4 @@
-import { ClusterError, type LeaseId, rethrowAsPartial } from '../../base/index.ts';
+import { ClusterError, isExpiry, type LeaseId, rethrowAsPartial } from '../../base/index.ts';
 import { checkLeaseLength } from '../arguments/arguments.ts';
 import { pageLimit } from '../data/listing.ts';
 import type { Cleanups } from '../transport/cleanups.ts';
@@ -67,6 +67,7 @@ export class ClientLeases {
     path?: string,
   ): Promise<ReplyTo<'revoke'>> {
     const id = toLeaseId(lease);
+    if (isExpiry(id)) throw expiryError(`Cannot revoke lease ${id}`, 'delete the file');
     if (typeof lease === 'object' && mayBeReissued(lease))
       throw new ClusterError(
         'ERR_NO_LEASE',
@@ -118,6 +119,7 @@ export class ClientLeases {
     renew: boolean,
     options: CallOptions,
   ): Promise<number | null> {
+    if (renew && isExpiry(toLeaseId(lease))) throw expiryError(action, 'write the file again');
     const request = { kind: 'keepAlive', leases: [toLeaseId(lease)], renew } as const;
     const call = this.#requests.createCall(
       action,
@@ -154,3 +156,9 @@ export class ClientLeases {
     return null;
   }
 }
+
+const expiryError = (action: string, advice: string): ClusterError =>
+  new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `${action}: it is the expiry of a file with a ttl; ${advice}`,
+  );

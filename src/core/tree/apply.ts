@@ -13,10 +13,10 @@ import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { authorize, userDenied } from './auth/authorize.ts';
 import { deleteTreeStep } from './commands/delete-tree.ts';
 import { createQueueEntry } from './commands/enqueue.ts';
-import { createCounter } from './commands/expiring-count.ts';
+import { expireFiles, toExpiryAuthorship } from './commands/expiry.ts';
 import { badMutation, checkSizes, type Refusal } from './commands/guards.ts';
 import { applyMembership } from './commands/members.ts';
-import { applyWrite, isRefusal, noSuchLease } from './commands/operations.ts';
+import { applyWrite, count, isRefusal, noSuchLease } from './commands/operations.ts';
 import { replyWithoutRunning, saveReply } from './commands/sessions.ts';
 import { takeKeys } from './commands/take-keys.ts';
 import { applyTransaction } from './commands/transaction.ts';
@@ -49,7 +49,6 @@ import {
   isExpiringCount,
   leaseReserveVersion,
   newestVersion,
-  oldestServedVersion,
   type Reply,
 } from './types.ts';
 
@@ -96,7 +95,7 @@ function applyEnvelope(
   change: Change,
   given: CommandEnvelope,
 ): ApplyResult | Steps<ApplyResult> {
-  if (state.behaviourVersion >= oldestServedVersion) return applyReadable(state, change, given);
+  if (state.behaviourVersion >= newestVersion) return applyReadable(state, change, given);
   const { envelope, refusal } = readAtVersion(given, state.behaviourVersion);
   return refusal === null
     ? applyReadable(state, change, envelope)
@@ -109,7 +108,9 @@ function applyReadable(
   envelope: CommandEnvelope,
 ): ApplyResult | Steps<ApplyResult> {
   const { command } = envelope;
-  const draft = new Draft(state, envelope);
+  const authorship = command.kind === 'expireFiles' ? toExpiryAuthorship(command) : envelope;
+  const draft = new Draft(state, authorship);
+  if (change.time > state.clusterTime) draft.clusterTime = change.time;
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
   const authorization = authorize(state, envelope);
@@ -280,6 +281,7 @@ function finish(
     fileBytes: draft.fileBytes,
     largeValueBytes: draft.largeValueBytes,
     leaseBytes: draft.leaseBytes,
+    expiringFileCount: draft.expiringFileCount,
     quotas: draft.quotas,
     etcd: draft.getCompactedEtcd(),
   };
@@ -310,7 +312,7 @@ function applyCommand(
   if (isExpiringCount(command) && !draft.files.has(command.path)) {
     const terms = { kind: 'grant', lengthMs: command.lengthMs, window: fileLeaseWindow } as const;
     const reply = grant(draft, state, change, terms, toHolder(state, envelope));
-    return reply.kind === 'granted' ? createCounter(draft, state, command, reply.lease) : reply;
+    return reply.kind === 'granted' ? count(draft, state, command, reply.lease) : reply;
   }
   switch (command.kind) {
     case 'set':
@@ -318,11 +320,7 @@ function applyCommand(
     case 'create':
     case 'count': {
       const outcome = applyWrite(draft, state, command);
-      if (isRefusal(outcome)) return outcome;
-      const { revision, counterValue } = outcome;
-      return counterValue === null
-        ? { kind: 'applied', revision }
-        : { kind: 'counted', revision, value: counterValue };
+      return isRefusal(outcome) || outcome.kind === 'counted' ? outcome : applied(draft);
     }
     case 'nop':
       draft.nop();
@@ -341,6 +339,9 @@ function applyCommand(
     }
     case 'checkpoint':
       return checkpoint(draft, state, change, command);
+    case 'expireFiles':
+      expireFiles(draft, command);
+      return applied(draft);
     case 'found':
       return bootstrap(draft, state, command) ?? applied(draft);
     case 'publish':
@@ -461,10 +462,9 @@ function checkpoint(
     const reason = `A checkpoint of term ${term} has no effect in term ${change.term}`;
     return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
-  const now = Math.max(state.clusterTime, change.time);
   for (const { lease: id, leftMs } of leases) {
     const lease = draft.lease(id);
-    const deadline = (now + leftMs) as ClusterTime;
+    const deadline = (draft.clusterTime + leftMs) as ClusterTime;
     if (lease !== undefined && deadline > (lease.deadline ?? -1))
       draft.setLeaseTimes(lease, lease.lengthMs, deadline);
   }

@@ -2,6 +2,7 @@ import {
   appended,
   type ClusterTime,
   compareText,
+  isExpiry,
   type LeaseId,
   must,
   nextRevision,
@@ -72,6 +73,9 @@ export class Draft {
   largeValueBytes: number;
   leaseBytes: number;
   leaseCounts: LeaseCounts;
+  expiringFileCount: number;
+  /** The time of the command that is being applied. */
+  clusterTime: ClusterTime;
   quotas: DirectoryQuotas;
   etcd: EtcdState | null;
   mayUseAnyLease = false;
@@ -109,6 +113,8 @@ export class Draft {
     this.largeValueBytes = state.largeValueBytes;
     this.leaseBytes = state.leaseBytes;
     this.leaseCounts = state.leaseCounts;
+    this.expiringFileCount = state.expiringFileCount;
+    this.clusterTime = state.clusterTime;
     this.quotas = state.quotas;
     this.etcd = state.etcd;
     this.#etcdBefore = state.etcd;
@@ -420,6 +426,7 @@ export class Draft {
 
   /** The lease's digest needs no update, because each file's digest already covers its lease id. */
   #attachToLease(path: Path, file: File, id: LeaseId): void {
+    if (isExpiry(id)) return void this.expiringFileCount++;
     const lease = this.#requireLease(id);
     this.leaseBytes += overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), {
@@ -429,6 +436,7 @@ export class Draft {
   }
 
   #detachFromLease(path: Path, file: File, id: LeaseId): void {
+    if (isExpiry(id)) return void this.expiringFileCount--;
     if (id === this.#endingLeaseId) return;
     const lease = this.#requireLease(id);
     const files = withoutLeasedFile(lease.files, path, keyOf(file));

@@ -53,6 +53,7 @@ export function keysInNextEpoch(
   return {
     ...state,
     directories,
+    expiringFileCount: draft.expiringFileCount,
     fileBytes,
     files,
     filesDigest,

@@ -1,8 +1,9 @@
-// The rules by which earlier behaviour versions treat the commands that they lack. Nodes only replay
-// them. The texts are hashed into the state digest, and must not change.
+// The rules by which earlier behaviour versions treat the commands that they lack.
+// The texts are hashed into the state digest, and must not change.
 import { noLease, noSession } from '../../base/index.ts';
 import { changesEtcdAuth } from './auth/authorize.ts';
 import { noAuthorship } from './authors.ts';
+import { needsExpiringFiles } from './commands/expiry.ts';
 import { badMutation, type Refusal } from './commands/guards.ts';
 import { type EtcdAction, isMirrorAction } from './etcd/types.ts';
 import {
@@ -19,6 +20,7 @@ import {
   etcdUsersVersion,
   etcdVersion,
   expiringCountVersion,
+  expiringFilesVersion,
   isExpiringCount,
   sessionsVersion,
 } from './types.ts';
@@ -55,6 +57,7 @@ const getFirstVersion = ({ by, changeTag, command }: CommandEnvelope): number =>
     command.kind === 'deleteTree' ? deleteTreeVersion : 0,
     command.kind === 'enqueue' ? enqueueVersion : 0,
     isExpiringCount(command) ? expiringCountVersion : 0,
+    needsExpiringFiles(command) ? expiringFilesVersion : 0,
     changesEtcdAuth(command) ? etcdUsersVersion : 0,
     command.kind === 'etcd' ? getFirstVersionOfAction(command.action) : 0,
   );

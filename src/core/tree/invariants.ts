@@ -1,4 +1,4 @@
-import { assert, isMember, must, noLease, parseNodeId } from '../../base/index.ts';
+import { assert, isExpiry, isMember, must, noLease, parseNodeId } from '../../base/index.ts';
 import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index.ts';
 import { checkEtcd } from './etcd/invariants.ts';
 import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
@@ -33,14 +33,16 @@ export function checkTree(state: TreeState): void {
   );
 }
 
-function checkFiles({ files, filesDigest, revision, leases }: TreeState): void {
+function checkFiles({ expiringFileCount, files, filesDigest, revision, leases }: TreeState): void {
+  let expiringFiles = 0;
   const sum = new DigestSum(zeroDigest);
   let leasedFiles = 0;
   for (const [path, file] of files.entries()) {
     assert(file.created >= 1, 'T1: the created revision of a file must be at least 1');
     assert(file.created <= file.changed, 'T1: a file cannot change before it is created');
     assert(file.changed <= revision, 'T1: a file cannot be newer than the tree');
-    if (file.lease !== noLease) {
+    if (isExpiry(file.lease)) expiringFiles++;
+    else if (file.lease !== noLease) {
       leasedFiles++;
       const lease = must(leases.get(leaseKey(file.lease)), 'T4: the lease of a file must exist');
       assert(lease.files.has(path), 'T4: a lease must list each of its files');
@@ -51,6 +53,7 @@ function checkFiles({ files, filesDigest, revision, leases }: TreeState): void {
     sameDigest(sum.sum, filesDigest),
     'T2: the files digest must equal the sum over all files',
   );
+  assert(expiringFiles === expiringFileCount, 'expiringFileCount must match the files');
   let listedFiles = 0;
   for (const [, lease] of leases.entries()) listedFiles += lease.files.size;
   assert(listedFiles === leasedFiles, 'T4: a lease must list only its own files');

@@ -56,13 +56,15 @@ export type TreeState = {
   /** The last applied membership, joint or final. */
   readonly membershipInForce: Membership;
   /**
-   * Leases and sessions, keyed by `leaseKey`. T4: every file's lease is in this map and lists the
-   * file.
+   * Leases and sessions, keyed by `leaseKey`. T4: every file's lease is an expiry, or is in this
+   * map and lists the file.
    */
   readonly leases: PathMap<Lease>;
   /** The sum of the digests of all leases and their saved replies. */
   readonly leasesDigest: Digest;
   readonly leaseCounts: LeaseCounts;
+  /** The number of files whose `lease` is an expiry. */
+  readonly expiringFileCount: number;
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
   readonly leaseBytes: number;
@@ -147,6 +149,7 @@ export function emptyTree(): TreeState {
     leases: PathMap.empty(estimateLeaseRetainedBytes),
     leasesDigest: zeroDigest,
     leaseCounts: new LeaseCounts(),
+    expiringFileCount: 0,
     fileBytes: 0,
     largeValueBytes: 0,
     leaseBytes: 0,

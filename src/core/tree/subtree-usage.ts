@@ -1,5 +1,5 @@
 // Attributes the estimate of `treeUsage` to the files and directories of a subtree.
-import { limits, must, noLease } from '../../base/index.ts';
+import { isExpiry, limits, must, noLease } from '../../base/index.ts';
 import { commonPrefixLength, compileGlob, isBelow, type Path, rootPath } from '../paths/index.ts';
 import { isEtcdFile } from './etcd/version.ts';
 import { listMatches, type Scan } from './scans.ts';
@@ -66,7 +66,7 @@ export function measureFile(
   { path, file }: FileMatch,
 ): Pick<UsageEntry, 'bytes' | 'diskOnlyBytes'> {
   let bytes = fileUsage(path, file);
-  if (file.lease !== noLease) bytes += overheadBytes.leasedFile;
+  if (file.lease !== noLease && !isExpiry(file.lease)) bytes += overheadBytes.leasedFile;
   if (isEtcdFile(file)) bytes += etcdKeyUsage(behaviourVersion, file.key);
   return { bytes, diskOnlyBytes: fileLargePartBytes(path, bodyLength(file)) };
 }

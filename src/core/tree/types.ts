@@ -36,6 +36,8 @@ export type Write =
       readonly guard: GuardRevision;
       /** The lease to attach the file to. By default the file has no lease and does not expire. */
       readonly lease?: LeaseId;
+      /** Gives the file an expiry this long after the entry's cluster time, instead of a lease. */
+      readonly ttlMs?: number;
     }
   | { readonly kind: 'delete'; readonly path: Path; readonly guard: GuardRevision }
   /**
@@ -47,6 +49,7 @@ export type Write =
       readonly prefix: string;
       readonly body: Uint8Array;
       readonly lease?: LeaseId;
+      readonly ttlMs?: number;
     }
   /**
    * Adds `delta` to a file that contains a decimal integer. A missing file counts as 0. The write
@@ -57,6 +60,9 @@ export type Write =
       readonly path: Path;
       readonly delta: number;
       readonly guard: GuardRevision;
+      /** Applies to a missing file and, with `isWindow`, also to a permanent one. */
+      readonly ttlMs?: number;
+      readonly isWindow?: boolean;
     };
 
 /** How the stored value must compare to the given one. */
@@ -144,6 +150,11 @@ export type Command =
       readonly term: Term;
       readonly leases: readonly { readonly lease: LeaseId; readonly leftMs: number }[];
     }
+  /**
+   * Deletes those of the files whose expiry has passed. With no paths it only records the cluster time.
+   * `wallSeconds` is the leader's Unix time, for the history.
+   */
+  | { readonly kind: 'expireFiles'; readonly wallSeconds: number; readonly paths: readonly Path[] }
   /** Bootstraps a cluster: sets its identity, behaviour version, limits and initial files. */
   | {
       readonly kind: 'found';
@@ -243,10 +254,12 @@ export const emptyMirrorVersion = 7;
 export const changePurposesVersion = 8;
 /** The behaviour version that added the quotas of directories. */
 export const directoryQuotasVersion = 8;
+/** The behaviour version that added the `ttlMs` of a write, and the `expireFiles` command. */
+export const expiringFilesVersion = 9;
 /** Earlier behaviour versions are only replayed. A cluster raises itself to this one. */
 export const oldestServedVersion = 8;
 /** The highest behaviour version that this release supports. */
-export const newestVersion = 8;
+export const newestVersion = 9;
 
 /**
  * The limits that `apply` enforces. They are replicated state, so they never depend on a node's
@@ -331,16 +344,24 @@ export type Change = {
     | { readonly kind: 'nothing' };
 };
 
+export type Counted = {
+  readonly kind: 'counted';
+  readonly revision: Revision;
+  readonly value: number;
+  /** The time until the counter expires. Absent if it is permanent, or the count had no `ttlMs`. */
+  readonly leftMs?: number;
+};
+
 /** The result of one operation in a transaction. */
 export type OperationResult =
   | { readonly kind: 'written'; readonly revision: Revision }
-  | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
+  | Counted
   | { readonly kind: 'read'; readonly file: File | null };
 
 /** The result of a command. `revision` is the tree's revision after the command. */
 export type Reply =
   | { readonly kind: 'applied'; readonly revision: Revision }
-  | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
+  | Counted
   | { readonly kind: 'granted'; readonly revision: Revision; readonly lease: LeaseId }
   /**
    * `previous` is the number in the name of the closest earlier file with the same prefix, or 0 if

@@ -1,6 +1,6 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
-import { fileLeaseWindow, limits, type MemoryBudget, noLease } from '../../base/index.ts';
+import { fileLeaseWindow, isExpiry, limits, type MemoryBudget, noLease } from '../../base/index.ts';
 import {
   accessDirectory,
   controlDirectory,
@@ -126,7 +126,7 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
       if (managesAccess(state, path, body)) return 0;
       const old = state.files.get(path);
       if (old === undefined) return newFileBytes(path) + body.length;
-      const isTied = lease !== noLease && old.lease === noLease;
+      const isTied = lease !== noLease && !isExpiry(lease) && old.lease === noLease;
       return Math.max(0, body.length - bodyLength(old)) + (isTied ? overheadBytes.leasedFile : 0);
     }
     case 'create':

@@ -14,7 +14,8 @@ export function isTransient(event: Event): boolean {
 
 const setsPermanentFile = (operation: Operation): boolean =>
   (operation.kind === 'set' || operation.kind === 'create') &&
-  (operation.lease ?? noLease) === noLease;
+  (operation.lease ?? noLease) === noLease &&
+  operation.ttlMs === undefined;
 
 /**
  * Returns true if `count` wrote all of an entry's events that are not transient, outside a named change.

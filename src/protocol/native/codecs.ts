@@ -21,7 +21,7 @@ import type { Packer } from './packer.ts';
 export type MsgpackCodec<T> = AnyPart<T, Packer, Unpacker>;
 export type TrailingMsgpackCodec<T> = AnyLastPart<T, Packer, Unpacker>;
 
-export const { fields, kind, oneOf, record } = createTableHelpers<Packer, Unpacker>();
+export const { byKind, fields, kind, oneOf, record } = createTableHelpers<Packer, Unpacker>();
 
 /** An integer from 0 to 2^53 - 1. */
 const unsigned = <Count extends number>(): MsgpackCodec<Count> => ({

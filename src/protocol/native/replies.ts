@@ -14,6 +14,7 @@ import {
   record,
   revision,
   signed,
+  type TrailingMsgpackCodec,
   text,
   unpack,
   whole,
@@ -50,6 +51,11 @@ import {
 const read = { tag: whole, at: revision };
 const ageMs = orNull(whole);
 const isGone = optional(flag);
+/** The node's estimate of the cluster time, if a file in the reply has an expiry. From version 18. */
+const clusterMs: TrailingMsgpackCodec<number | undefined> = {
+  ...optional(whole),
+  isOmitted: (value, to) => value === undefined || to.version < 18,
+};
 
 const tag = whole;
 
@@ -71,7 +77,7 @@ const error = kind(0, {
 /** Reply to `get`. A missing file has revisions of 0, no lease and an empty body. */
 const value = kind(
   1,
-  { ...read, revision, body: bytes, created: revision, lease: leaseId, ageMs, by },
+  { ...read, revision, body: bytes, created: revision, lease: leaseId, ageMs, by, clusterMs },
   (from) => ({
     kind: 'value',
     tag: from.unsignedInteger(),
@@ -82,11 +88,13 @@ const value = kind(
     lease: leaseId.read(from),
     ageMs: ageMs.read(from),
     by: by.read(from),
+    clusterMs: clusterMs.read(from),
   }),
 );
 
 /** Hand-written, because the table-driven encoder takes 5 % of the time of a `get`. */
 const writeValue: typeof value.write = (to, reply) => {
+  if (reply.clusterMs !== undefined) return value.write(to, reply, value.number);
   const author = by.isOmitted(reply.by, to) ? null : reply.by;
   to.beginList(author === null ? 8 : 9);
   to.number(value.number);
@@ -133,6 +141,7 @@ const kinds = {
     lease: leaseId,
     ageMs,
     by,
+    clusterMs,
   }),
   /** Reply to `list`. `more` is true if further names may follow. */
   names: kind(5, { ...read, names: list(text), more: flag, ageMs }),
@@ -144,6 +153,8 @@ const kinds = {
     ageMs,
     /** Identifies the read permissions that filtered this page. Absent means 0, which is unrestricted. */
     scopeId: optional(whole),
+    /** Requires `scopeId`. */
+    clusterMs,
   }),
   /** Reply to `wait`. */
   event: kind(7, { tag, event }),
@@ -174,8 +185,8 @@ const kinds = {
   pong: kind(11, { tag }),
   /** Reply to `create`: the new file. */
   created: kind(12, { tag, path: text, revision }),
-  /** Reply to `count`: the counter's new value. */
-  counted: kind(13, { tag, value: signed, revision }),
+  /** Reply to `count`: the counter's new value and, after a count with a `ttlMs`, its remaining time if it expires. */
+  counted: kind(13, { tag, value: signed, revision, leftMs: optional(whole) }),
   /**
    * Reply to `transact`. `succeeded` is true if all comparisons matched. There is one result per
    * operation of the branch, in order.

@@ -1,6 +1,7 @@
 import { keyForms, limits, noLease } from '../../base/index.ts';
 import type { OneOf, RecordOf } from '../table.ts';
 import {
+  byKind,
   bytes,
   countedList,
   enumOf,
@@ -9,6 +10,7 @@ import {
   leaseId,
   list,
   logIndex,
+  type MsgpackCodec,
   nodeId,
   oneOf,
   optional,
@@ -25,6 +27,7 @@ import {
 import { configFiles, configState, unreadSettings } from './config.ts';
 import { nativeProtocol } from './hello.ts';
 import { pack } from './packer.ts';
+import type { NativeOperation } from './types.ts';
 import { change, changePurpose, compare, level, lineage, operation, position } from './values.ts';
 
 /**
@@ -60,6 +63,15 @@ const changeId = optional(text);
 /** Ignored without an id. */
 const purpose = optional(changePurpose);
 const inChange = { changeId, purpose };
+
+const transaction = {
+  tag,
+  compares: countedList(compare, limits.requestItemsMax),
+  ifTrue: countedList(operation, limits.requestItemsMax),
+  ifFalse: countedList(operation, limits.requestItemsMax),
+  ...inSession,
+  ...inChange,
+};
 
 /**
  * Each request is encoded as [verb, tag, ...]. Paths, globs and sizes are not validated here,
@@ -155,14 +167,7 @@ const requests = {
   /** Adds `delta` to a file that contains an integer. A missing file counts as 0. */
   count: kind(20, { tag, path: text, delta: signed, rev: signed, ...inSession, ...inChange }),
   /** Applies one of two branches atomically. */
-  transact: kind(21, {
-    tag,
-    compares: countedList(compare, limits.requestItemsMax),
-    ifTrue: countedList(operation, limits.requestItemsMax),
-    ifFalse: countedList(operation, limits.requestItemsMax),
-    ...inSession,
-    ...inChange,
-  }),
+  transact: kind(21, transaction),
   /** Grants a lease. A nonzero `window` makes it a session that caches that many replies. */
   grant: kind(22, { tag, lengthMs: whole, window: whole, ...inSession }),
   /**
@@ -308,16 +313,80 @@ const requests = {
 };
 
 /**
+ * A write with a time to live has a verb of its own, so that a node without them answers ERR_UNKNOWN_VERB
+ * instead of closing the connection. It decodes to the plain kind of request.
+ */
+const requestsWithTtl = {
+  set: kind(
+    50,
+    { tag, path: text, body: bytes, rev: signed, ttlMs: whole, ...inSession, ...inChange },
+    (from) => ({
+      kind: 'set',
+      tag: from.unsignedInteger(),
+      path: from.text(),
+      body: from.binary(),
+      rev: from.signedInteger(),
+      ttlMs: from.unsignedInteger(),
+      session: sessionId.read(from),
+      seq: from.unsignedInteger(),
+      ackedBelow: from.unsignedInteger(),
+      lease: noLease,
+      changeId: changeId.read(from),
+      purpose: purpose.read(from),
+    }),
+  ),
+  create: kind(51, {
+    tag,
+    prefix: text,
+    body: bytes,
+    lease: leaseId,
+    ttlMs: whole,
+    ...inSession,
+    ...inChange,
+  }),
+  count: kind(52, {
+    tag,
+    path: text,
+    delta: signed,
+    rev: signed,
+    ttlMs: whole,
+    isWindow: flag,
+    ...inSession,
+    ...inChange,
+  }),
+  transact: kind(53, transaction),
+};
+
+/**
  * A request that this release does not recognise. It gets ERR_UNKNOWN_VERB and is never encoded.
  */
 type UnknownRequest = { readonly kind: 'unknown'; readonly tag: number; readonly verb: number };
-export type NativeRequest = OneOf<typeof requests> | UnknownRequest;
+type WithTtl<Request> = Request extends { readonly kind: 'set' | 'create' | 'count' }
+  ? Request & Pick<Extract<NativeOperation, { kind: 'count' }>, 'ttlMs' | 'isWindow'>
+  : Request;
+export type NativeRequest = WithTtl<OneOf<typeof requests>> | UnknownRequest;
 
-const request = oneOf(requests, (verb, from): UnknownRequest => {
+const verbsWithTtl = byKind(requestsWithTtl, (verb, from): UnknownRequest => {
   const tag = from.unsignedInteger();
   from.skipRestOfList();
   return { kind: 'unknown', tag, verb };
 });
+const plainRequest = oneOf(requests, verbsWithTtl.read);
+
+const hasTtl = (it: NativeRequest | NativeOperation): boolean =>
+  it.kind === 'transact'
+    ? it.ifTrue.some(hasTtl) || it.ifFalse.some(hasTtl)
+    : (it as { readonly ttlMs?: number }).ttlMs !== undefined;
+
+const request: MsgpackCodec<NativeRequest> = {
+  write(to, value) {
+    if (!hasTtl(value)) return plainRequest.write(to, value);
+    const withTtl = value as OneOf<typeof requestsWithTtl>;
+    const { number, write } = verbsWithTtl.kindOf(withTtl);
+    write(to, withTtl, number);
+  },
+  read: plainRequest.read as MsgpackCodec<NativeRequest>['read'],
+};
 
 const message = list(request, limits.requestsPerConnectionMax);
 

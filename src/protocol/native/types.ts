@@ -88,6 +88,7 @@ export type NativeOperation =
       readonly rev: number;
       /** 0 for no lease. */
       readonly lease: LeaseId;
+      readonly ttlMs?: number | undefined;
     }
   | { readonly kind: 'delete'; readonly path: string; readonly rev: number }
   | {
@@ -95,12 +96,16 @@ export type NativeOperation =
       readonly prefix: string;
       readonly body: Uint8Array;
       readonly lease: LeaseId;
+      readonly ttlMs?: number | undefined;
     }
   | {
       readonly kind: 'count';
       readonly path: string;
       readonly delta: number;
       readonly rev: number;
+      /** Applies to a missing file and, with `isWindow`, also to a permanent one. */
+      readonly ttlMs?: number | undefined;
+      readonly isWindow?: boolean | undefined;
     }
   | { readonly kind: 'get'; readonly path: string };
 
@@ -155,7 +160,13 @@ export type NativeFile = {
  */
 export type NativeResult =
   | { readonly kind: 'written'; readonly revision: Revision }
-  | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
+  | {
+      readonly kind: 'counted';
+      readonly revision: Revision;
+      readonly value: number;
+      /** The time until the counter expires, if the count had a `ttlMs` and the counter is not permanent. */
+      readonly leftMs?: number | undefined;
+    }
   | {
       readonly kind: 'read';
       readonly file: Omit<NativeFile, 'path' | 'by' | 'etcdCreated'> | null;

@@ -149,16 +149,22 @@ export const compare: MsgpackCodec<NativeCompare> = oneOf({
 });
 
 export const operation: MsgpackCodec<NativeOperation> = oneOf({
-  set: kind(1, { path: text, body: bytes, rev: signed, lease: leaseId }),
+  set: kind(1, { path: text, body: bytes, rev: signed, lease: leaseId, ttlMs: optional(whole) }),
   delete: kind(2, { path: text, rev: signed }),
-  create: kind(3, { prefix: text, body: bytes, lease: leaseId }),
-  count: kind(4, { path: text, delta: signed, rev: signed }),
+  create: kind(3, { prefix: text, body: bytes, lease: leaseId, ttlMs: optional(whole) }),
+  count: kind(4, {
+    path: text,
+    delta: signed,
+    rev: signed,
+    ttlMs: optional(whole),
+    isWindow: optional(flag),
+  }),
   get: kind(5, { path: text }),
 });
 
 export const result: MsgpackCodec<NativeResult> = oneOf({
   written: kind(1, { revision }),
-  counted: kind(2, { revision, value: signed }),
+  counted: kind(2, { revision, value: signed, leftMs: optional(whole) }),
   read: kind(3, {
     file: orNull(record({ body: bytes, created: revision, revision, lease: leaseId })),
   }),

@@ -27,6 +27,7 @@ import type { CommonDeps } from './common.ts';
 import { type EntryResult, EntryRunner } from './entry-runner.ts';
 import type { DigestExchange } from './integrity/digest-exchange.ts';
 import { digestEveryEntries } from './integrity/digest-exchange.ts';
+import type { FileExpiry } from './leases/file-expiry.ts';
 import type { LeaderLeases } from './leases/leases.ts';
 import { areEventsForUndo } from './options.ts';
 import type { ForgottenViews } from './reads/forgotten-views.ts';
@@ -37,6 +38,7 @@ import type { Writes } from './writes/writes.ts';
 export type ApplierDeps = CommonDeps & {
   readonly writes: Writes;
   readonly leases: LeaderLeases;
+  readonly fileExpiry: FileExpiry;
   readonly digestExchange: DigestExchange;
   readonly keyGuard: KeyGuard;
   readonly wallMs: (() => number) | null;
@@ -64,6 +66,8 @@ export class Applier {
   /** Committed entries that are not applied yet, by index. */
   #queue: Ring<Entry>;
   #isFrozenByDivergence = false;
+  /** When `state` last advanced, on this node's clock. */
+  appliedAtMs: number;
   #lastNonHeartbeatRevision: Revision;
   /** See `Node.onEtcdChange`. */
   readonly etcdListeners = new Set<() => void>();
@@ -81,6 +85,7 @@ export class Applier {
     this.#deps = deps;
     this.#runner = new EntryRunner(deps);
     this.#state = state;
+    this.appliedAtMs = deps.clock.now();
     this.#lastNonHeartbeatRevision = state.revision;
     this.#notifiedEtcd = state.etcd;
     this.history = new History({
@@ -165,7 +170,9 @@ export class Applier {
    */
   applyQueued(isLate: () => boolean): boolean {
     assert(!this.#isFrozenByDivergence, 'C2: entries must not be applied to a diverged state');
+    const before = this.#state;
     this.#deps.entryValues.withLoaded(() => this.#applyUntil(isLate));
+    if (this.#state !== before) this.appliedAtMs = this.#deps.clock.now();
     this.#notifyEtcd();
     return this.applicableEntryCount === 0;
   }
@@ -243,6 +250,8 @@ export class Applier {
     this.#isFrozenByDivergence = false;
     this.#runner.discardPaused();
     this.#deps.entryValues.reset();
+    this.#deps.fileExpiry.reset();
+    this.appliedAtMs = this.#deps.clock.now();
     this.#setState(state);
     this.#lastNonHeartbeatRevision = state.revision;
     this.#applied = { index: meta.index, term: meta.term };
@@ -319,6 +328,7 @@ export class Applier {
       this.history.skip(state, events, changeTag);
       this.watchHub.onEventsSkipped(skippedEventsPrefix);
     }
+    this.#deps.fileExpiry.onEvents(events);
     if (entry.index % digestEveryEntries === 0) this.#deps.digestExchange.recordCheckpoint(state);
     if (newTerm) this.#deps.owner.onTermApplied(entry.term);
     if (change.body.kind === 'membership')

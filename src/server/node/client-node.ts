@@ -13,6 +13,7 @@ export type ClientNode = Pick<
   | 'read'
   | 'keepAlive'
   | 'stateAgeMs'
+  | 'estimateClusterTime'
   | 'checkLocalRead'
   | 'waitForLocalRead'
   | 'viewAt'

@@ -28,6 +28,7 @@ import { Counters } from './counters.ts';
 import { DigestExchange } from './integrity/digest-exchange.ts';
 import { Quarantine } from './integrity/quarantine.ts';
 import { createMemoryStartsStore, RollbackDetector } from './integrity/rollback-detector.ts';
+import { FileExpiry } from './leases/file-expiry.ts';
 import { KeepAliveForwarder } from './leases/keep-alives.ts';
 import { LeaderClock } from './leases/leader-clock.ts';
 import { LeaderLeases } from './leases/leases.ts';
@@ -106,6 +107,7 @@ export class Components implements CommonDeps {
   readonly logReplay: LogReplay;
   readonly revisionWaiters: RevisionWaiters;
   readonly leases: LeaderLeases = new LeaderLeases(this);
+  readonly fileExpiry: FileExpiry = new FileExpiry(this);
   readonly keepAlives: KeepAliveForwarder = new KeepAliveForwarder(this);
   readonly snapshotSender: SnapshotSender = new SnapshotSender(this);
   readonly logSender: LogSender = new LogSender(this);

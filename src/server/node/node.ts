@@ -41,6 +41,7 @@ import { Ticker } from './ticker.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ViewWaiter, Write } from './types.ts';
 import type { ValueRepair } from './values/repair.ts';
 import type { ChangeInput } from './writes/membership-changes.ts';
+import { deferUntilSupported } from './writes/version-gate.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
 const termsToSkipMax = 2 ** 20;
@@ -203,6 +204,7 @@ export class Node {
    * command was certainly not appended.
    */
   propose(write: Write): void {
+    if (deferUntilSupported(this, write)) return;
     const { clock, proposalGate } = this.#components;
     if (proposalGate.mustHold(write)) proposalGate.hold(write, clock.now());
     else this.#proposeLoaded(write);
@@ -296,6 +298,14 @@ export class Node {
    */
   waitForLocalRead(path: Path | null, isBrief: boolean, onEnded: () => void): Cancel {
     return this.#localReadGate.wait(path, isBrief, onEnded);
+  }
+
+  /** Returns the cluster time. Only the leader knows it, so another node counts on from its last entry. */
+  estimateClusterTime(): number {
+    const { applier, clock, clusterTime, leadingTerm } = this.#components;
+    if (leadingTerm !== null) return clusterTime();
+    const elapsedMs = Math.min(clock.now() - applier.appliedAtMs, limits.expiryTimeIntervalMs);
+    return applier.state.clusterTime + Math.floor(elapsedMs);
   }
 
   /** Returns this node's latest state, which may be stale. See `checkLocalRead`. */
@@ -597,12 +607,12 @@ export class Node {
 
   /** An idle leader wakes for its next heartbeat, and for every check while a lease is about to expire. */
   #countTicksToDeadline(dueCount: number): number {
-    const { leases, raft, timing } = this.#components;
+    const { fileExpiry, leases, raft, timing } = this.#components;
     if (raft.role !== 'leader') return Number.POSITIVE_INFINITY;
     const leftCount = raft.ticksUntilHeartbeat - dueCount;
     return Math.min(
       leftCount > 0 ? leftCount : timing.heartbeatTicks,
-      leases.isCheckDueWithin(2 * expireEveryMs)
+      leases.isCheckDueWithin(2 * expireEveryMs) || fileExpiry.isDueWithin(2 * expireEveryMs)
         ? expireEveryMs / timing.tickMs
         : Number.POSITIVE_INFINITY,
     );
@@ -624,6 +634,7 @@ export class Node {
       reads.expire(nowMs, () => unavailableError('quorum'));
       parts.keepAlives.expireAndResend(nowMs);
       if (this.isServing()) parts.leases.proposeExpiriesAndDeadlines();
+      if (this.isServing()) parts.fileExpiry.proposeDue();
     }
     if (raft.role === 'leader' && !raft.isTransferringLeadership)
       membershipChanges.settleTransfers('stillLeader');

@@ -23,6 +23,7 @@ import type {
   ViewWaiter,
   Write,
 } from './types.ts';
+import { deferUntilSupported } from './writes/version-gate.ts';
 import { withoutSession } from './writes/writes.ts';
 
 /**
@@ -89,8 +90,10 @@ export class Replica extends Node {
     this.#commitTracker.onLeaderMessage(beat, this.#sourceFreshAtMs);
   }
 
-  override propose({ author, changeTag, command, inSession, waiter }: Write): void {
+  override propose(write: Write): void {
+    const { author, changeTag, command, inSession, waiter } = write;
     if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
+    if (deferUntilSupported(this, write)) return;
     const envelope = {
       origin: nilOrigin,
       ...(inSession ?? withoutSession),

@@ -1,6 +1,7 @@
 // Applies a single write to a draft, either as a command or within a transaction.
 import {
   decodeUtf8,
+  isExpiry,
   type LeaseId,
   noBytes,
   noLease,
@@ -21,12 +22,20 @@ import { checkNotKeySpace } from '../keys.ts';
 import { checkSlot } from '../slots.ts';
 import type { TreeState } from '../state.ts';
 import { bodyLength } from '../storage/stored.ts';
-import type { Count, File, GuardRevision, TreeLimits, Write } from '../types.ts';
+import {
+  type Count,
+  type Counted,
+  expiringFilesVersion,
+  type File,
+  type GuardRevision,
+  type TreeLimits,
+  type Write,
+} from '../types.ts';
 import { counterBytesMax } from '../values.ts';
+import { mayUseExpiry, measureLeftMs, toNewExpiry } from './expiry.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
 
-/** `value` is the new value of a counter, and `null` for other writes. */
-export type WriteOutcome = { readonly revision: Revision; readonly counterValue: number | null };
+export type WriteOutcome = { readonly kind: 'written'; readonly revision: Revision } | Counted;
 
 /**
  * Applies the write, or returns a refusal and leaves the draft unchanged. `state` supplies the
@@ -35,7 +44,9 @@ export type WriteOutcome = { readonly revision: Revision; readonly counterValue:
 export function applyWrite(draft: Draft, state: TreeState, command: Write): WriteOutcome | Refusal {
   switch (command.kind) {
     case 'set': {
-      const { path, body, guard, lease = noLease } = command;
+      const { path, body, guard } = command;
+      const lease = chooseLease(draft, command);
+      if (typeof lease !== 'number') return lease;
       return put(draft, state, path, body, guard, lease) ?? written(draft);
     }
     case 'delete':
@@ -43,7 +54,9 @@ export function applyWrite(draft: Draft, state: TreeState, command: Write): Writ
     case 'create':
       return create(draft, state, command);
     case 'count':
-      return count(draft, state, command, 'kept');
+      return command.ttlMs === undefined
+        ? count(draft, state, command, 'kept')
+        : countWithTtl(draft, state, command, command.ttlMs);
     default:
       return unreachable(command);
   }
@@ -51,7 +64,12 @@ export function applyWrite(draft: Draft, state: TreeState, command: Write): Writ
 
 export const isRefusal = (outcome: WriteOutcome | Refusal): outcome is Refusal => 'code' in outcome;
 
-const written = ({ revision }: Draft): WriteOutcome => ({ revision, counterValue: null });
+const written = ({ revision }: Draft): WriteOutcome => ({ kind: 'written', revision });
+
+const chooseLease = (
+  draft: Draft,
+  { lease = noLease, ttlMs }: Extract<Write, { kind: 'set' | 'create' }>,
+): LeaseId | Refusal => (ttlMs === undefined ? lease : toNewExpiry(draft, ttlMs));
 
 function put(
   draft: Draft,
@@ -71,7 +89,7 @@ function put(
     checkNotKeySpace(state, path) ??
     checkNotAuthFile(state, path, 'set') ??
     checkNotMirrorFile(state, path) ??
-    (lease === 'kept' ? null : checkLease(draft, limits, path, old, lease)) ??
+    (lease === 'kept' ? null : checkLease(draft, state, limits, path, old, lease)) ??
     (etcd === null ? null : checkEtcdFile(state, etcd, path, lease === 'kept' ? noLease : lease));
   if (refusal === null) draft.set(path, body, lease === 'kept' ? old?.lease : lease, old);
   return refusal;
@@ -94,6 +112,7 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
 /** Checks atomically with the write that the lease exists (etcd#11456). */
 function checkLease(
   draft: Draft,
+  { behaviourVersion }: TreeState,
   { leaseFilesMax }: TreeLimits,
   path: Path,
   old: File | undefined,
@@ -101,6 +120,8 @@ function checkLease(
 ): Refusal | null {
   if (id === noLease) return null;
   if (isInSlots(path)) return { ...badMutation('A slot goes with no lease'), code: 'ERR_BAD_SLOT' };
+  if (isExpiry(id) && behaviourVersion >= expiringFilesVersion)
+    return mayUseExpiry(draft, old, id) ? null : noSuchLease(id);
   const lease = draft.usableLease(id);
   if (lease === undefined) return noSuchLease(id);
   if (old?.lease === id || lease.files.size < leaseFilesMax) return null;
@@ -114,8 +135,11 @@ function checkLease(
 function create(
   draft: Draft,
   state: TreeState,
-  { prefix, body, lease = noLease }: Extract<Write, { kind: 'create' }>,
+  command: Extract<Write, { kind: 'create' }>,
 ): WriteOutcome | Refusal {
+  const { prefix, body } = command;
+  const lease = chooseLease(draft, command);
+  if (typeof lease !== 'number') return lease;
   const path = parsePath(sequencePath(prefix, draft.revision + 1));
   if (path === null) return badMutation(`"${prefix}" is not the beginning of a path`);
   // Guard 0 requires the file to be absent. It can only exist if a client wrote that exact name.
@@ -134,7 +158,7 @@ export function count(
   state: TreeState,
   { path, delta, guard }: Count,
   lease: LeaseId | 'kept',
-): (WriteOutcome & { readonly counterValue: number }) | Refusal {
+): Counted | Refusal {
   const old = draft.files.get(path);
   const before = old === undefined ? 0 : parseCounter(old);
   // Check the path and guard before the value, because their errors are more useful.
@@ -148,7 +172,24 @@ export function count(
   // Normalise -0, so that each number has one representation.
   const body = utf8(value === 0 ? '0' : String(value));
   const refusal = put(draft, state, path, body, guard, lease);
-  return refusal ?? { revision: draft.revision, counterValue: value === 0 ? 0 : value };
+  return refusal ?? { kind: 'counted', revision: draft.revision, value: value === 0 ? 0 : value };
+}
+
+function countWithTtl(
+  draft: Draft,
+  state: TreeState,
+  command: Count,
+  ttlMs: number,
+): Counted | Refusal {
+  const expiry = toNewExpiry(draft, ttlMs);
+  if (typeof expiry !== 'number') return expiry;
+  const before = draft.files.get(command.path)?.lease;
+  const isKept = before !== undefined && (before !== noLease || command.isWindow !== true);
+  const outcome = count(draft, state, command, isKept ? 'kept' : expiry);
+  const lease = isKept ? before : expiry;
+  if (isRefusal(outcome) || lease === noLease) return outcome;
+  const { kind, revision, value } = outcome;
+  return { kind, revision, value, leftMs: measureLeftMs(draft, lease) };
 }
 
 export const noSuchLease = (id: LeaseId): Refusal => ({

@@ -48,12 +48,7 @@ export function* applyTransaction(
     if (isRefusal(outcome)) {
       return { ...outcome, detail: `Operation ${i + 1} of the transaction: ${outcome.detail}` };
     }
-    const { revision, counterValue } = outcome;
-    results.push(
-      counterValue === null
-        ? { kind: 'written', revision }
-        : { kind: 'counted', revision, value: counterValue },
-    );
+    results.push(outcome);
   }
   return { kind: 'decided', revision: draft.revision, succeeded, results };
 }

@@ -1,6 +1,6 @@
 // The rules for writes under /etcd that do not come through the etcd API. The refusal texts are
 // frozen (see `Refusal`).
-import { type LeaseId, noLease } from '../../../base/index.ts';
+import { isExpiry, type LeaseId, noLease } from '../../../base/index.ts';
 import { etcdMirrorFile, etcdPathToKey, type Path } from '../../paths/index.ts';
 import { badMutation, type Refusal } from '../commands/guards.ts';
 import type { TreeState } from '../state.ts';
@@ -45,6 +45,8 @@ export function checkEtcdFile(
       `"${path}" does not encode an etcd key; for example, the key /a/b has the path /etcd/a/b=`,
     );
   }
+  if (isExpiry(lease))
+    return badMutation('A file under /etcd cannot have a ttl; use an etcd lease');
   if (lease !== noLease && etcdLeaseId(etcd, lease) === 0n) {
     return badMutation(
       `Lease ${lease} has no etcd id; files under /etcd need an etcd lease or none`,

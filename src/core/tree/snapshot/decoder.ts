@@ -1,6 +1,7 @@
 import {
   ClusterError,
   clusterTime,
+  isExpiry,
   type Lineage,
   logIndex,
   type Membership,
@@ -53,6 +54,7 @@ import {
   type Digest,
   type Event,
   etcdVersion,
+  expiringFilesVersion,
   type File,
   laterLimits,
   newestVersion,
@@ -97,6 +99,7 @@ type SnapshotHeader = {
     | 'filesDigest'
     | 'leases'
     | 'leasesDigest'
+    | 'expiringFileCount'
     | 'fileBytes'
     | 'largeValueBytes'
     | 'leaseBytes'
@@ -191,6 +194,7 @@ class TreeSnapshotDecoder {
   #recentFiles = new RecentFiles([], noRevision, 0);
   #etcdKeyUsage = 0;
   #fileCount = 0;
+  #expiringFileCount = 0;
 
   constructor({ values = null, copies = false }: DecoderOptions) {
     this.#diskValues = values;
@@ -366,7 +370,9 @@ class TreeSnapshotDecoder {
       header.etcd !== null && isInEtcd(name)
         ? (etcdPathBytesToKey(path) ?? reader.fail('a file under /etcd has no key'))
         : null;
-    if (
+    if (isExpiry(lease) && key === null && header.state.behaviourVersion >= expiringFilesVersion)
+      this.#expiringFileCount++;
+    else if (
       lease !== noLease &&
       !this.#leases.attachFile(needsName ? name : decodePathBytes(path), key, lease)
     )
@@ -417,6 +423,7 @@ class TreeSnapshotDecoder {
       files,
       etcd,
       filesDigest: this.#filesDigestSum.sum,
+      expiringFileCount: this.#expiringFileCount,
       fileBytes: this.#fileBytes,
       largeValueBytes: this.#largeValueBytes,
       lastEvent: this.#rebuildLastEvent(header, files),

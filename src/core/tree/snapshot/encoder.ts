@@ -13,6 +13,7 @@ import {
   deadlinesVersion,
   type Event,
   expiringCountVersion,
+  expiringFilesVersion,
   laterLimits,
   leaseReserveVersion,
   sessionsVersion,
@@ -54,11 +55,13 @@ import { writeReply } from './replies.ts';
  * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
  * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
  *
- * Formats 5 to 7 are used in behaviour versions 6 to 8, and differ only in their number and the quotas. They have the same local form.
+ * Formats 5 to 8 are used in behaviour versions 6 to 9, and have the same local form. Format 7 adds the
+ * quotas. In format 8, a file's lease may be an expiry (`base/expiry.ts`), which has no record.
  */
-export const newestSnapshotFormat = 7;
+export const newestSnapshotFormat = 8;
 
 export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= expiringFilesVersion) return 8;
   if (behaviourVersion >= changePurposesVersion) return 7;
   if (behaviourVersion >= expiringCountVersion) return 6;
   if (behaviourVersion >= changeTagsVersion) return 5;

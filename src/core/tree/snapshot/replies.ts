@@ -10,17 +10,18 @@ import {
 import { type Path, parsePath } from '../../paths/index.ts';
 import { noAuthorship } from '../authors.ts';
 import { readOutcome, writeOutcome } from '../etcd/outcomes.ts';
-import type { File, OperationResult, Reply } from '../types.ts';
+import type { Counted, File, OperationResult, Reply } from '../types.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 
 /*
  * A reply is its kind (0 applied, 1 counted, 2 granted, 3 decided, 4 refused, 5 keys, 6 etcd,
- * 7 deleted, 8 enqueued) and revision, followed by:
+ * 7 deleted, 8 enqueued, 9 counted with `leftMs`) and revision, followed by:
  *
- * - counted: the value
+ * - counted: the value, and then any `leftMs`
  * - granted: the lease
  * - decided: 0 or 1, the number of results, then each result: 0 and the revision; 1, the revision
- *   and the value; 2 for a missing file; or 3, created, changed, lease, body length and body
+ *   and the value; 2 for a missing file; 3, created, changed, lease, body length and body; or 4,
+ *   which is 1 followed by `leftMs`
  * - refused: code, detail
  * - keys: the form's index in `keyForms`, first, random, count
  * - etcd: the etcd revision and the outcome (`etcd/outcomes.ts`)
@@ -39,6 +40,7 @@ const kinds = [
   'etcd',
   'deleted',
   'enqueued',
+  'countedWithLeftMs',
 ] as const;
 
 /** Encodes a single reply, for forwarding. */
@@ -60,13 +62,13 @@ export function decodeReply(bytes: Uint8Array): Reply {
 }
 
 export function writeReply(writer: ByteWriter, reply: Reply): void {
-  writer.byte(kinds.indexOf(reply.kind));
+  writer.byte(kinds.indexOf('leftMs' in reply ? 'countedWithLeftMs' : reply.kind));
   writer.varint(reply.revision);
   switch (reply.kind) {
     case 'applied':
       return;
     case 'counted':
-      return writeValue(writer, reply.value);
+      return writeCount(writer, reply);
     case 'granted':
       return writer.varint(reply.lease);
     case 'enqueued':
@@ -102,9 +104,9 @@ function writeResult(writer: ByteWriter, result: OperationResult): void {
     writer.byte(0);
     writer.varint(result.revision);
   } else if (result.kind === 'counted') {
-    writer.byte(1);
+    writer.byte(result.leftMs === undefined ? 1 : 4);
     writer.varint(result.revision);
-    writeValue(writer, result.value);
+    writeCount(writer, result);
   } else if (result.file === null) {
     writer.byte(2);
   } else {
@@ -118,9 +120,10 @@ function writeResult(writer: ByteWriter, result: OperationResult): void {
   }
 }
 
-function writeValue(writer: ByteWriter, value: number): void {
+function writeCount(writer: ByteWriter, { leftMs, value }: Counted): void {
   writer.byte(value < 0 ? 1 : 0);
   writer.varint(Math.abs(value));
+  if (leftMs !== undefined) writer.varint(leftMs);
 }
 
 export function readReply(reader: ByteReader): Reply {
@@ -131,6 +134,8 @@ export function readReply(reader: ByteReader): Reply {
       return { kind, revision: at };
     case 'counted':
       return { kind, revision: at, value: readValue(reader) };
+    case 'countedWithLeftMs':
+      return { kind: 'counted', revision: at, value: readValue(reader), leftMs: reader.varint() };
     case 'granted':
       return { kind, revision: at, lease: leaseId(reader.varint()) };
     case 'enqueued': {
@@ -186,6 +191,10 @@ function readResult(reader: ByteReader): OperationResult {
       // Files read by a transaction are returned without their author.
       const file: File = { body, created, changed, lease, ...noAuthorship };
       return { kind: 'read', file };
+    }
+    case 4: {
+      const [at, value] = [revision(reader.varint()), readValue(reader)];
+      return { kind: 'counted', revision: at, value, leftMs: reader.varint() };
     }
     default:
       return reader.fail('unknown result kind');

@@ -56,7 +56,7 @@ export function checkOrigin(
   response.setHeader('access-control-allow-credentials', 'true');
   response.setHeader(
     'access-control-expose-headers',
-    'etag, doozer-id, doozer-by, doozer-age-ms, doozer-change',
+    'etag, doozer-id, doozer-by, doozer-age-ms, doozer-left-ms, doozer-change',
   );
   response.setHeader('vary', 'origin');
 }

@@ -1,4 +1,4 @@
-import { decodeExactUtf8 } from '../../../base/index.ts';
+import { decodeExactUtf8, getLeftMs, isExpiry } from '../../../base/index.ts';
 import {
   type NativeEvent,
   type NativeFile,
@@ -18,8 +18,11 @@ const byField = (by: WrittenBy | null | undefined): string =>
   by ? `,${JSON.stringify(writtenByField(by)).slice(1, -1)}` : '';
 
 /** Formats a file like `doozer -json get`. Paths never need JSON escaping. */
-export const formatFileJson = ({ body, by, created, lease, path, revision }: NativeFile): string =>
-  `{"path":"${path}","revision":${revision},"created":${created},"lease":${lease},${formatBodyField(body)}${byField(by)}}`;
+export const formatFileJson = (
+  { body, by, created, lease, path, revision }: NativeFile,
+  clusterMs = 0,
+): string =>
+  `{"path":"${path}","revision":${revision},"created":${created},"lease":${lease},${isExpiry(lease) ? `"leftMs":${getLeftMs(lease, clusterMs)},` : ''}${formatBodyField(body)}${byField(by)}}`;
 
 const eventNames = { set: 'set', delete: 'del', nop: 'nop' } as const;
 

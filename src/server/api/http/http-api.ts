@@ -62,7 +62,7 @@ type MethodHandlers = { readonly [method: string]: MethodHandler };
 const tree: MethodHandlers = {
   GET: get,
   HEAD: get,
-  PUT: { authorize: authorizeWrite, parameters: ['length'], handle: put },
+  PUT: { authorize: authorizeWrite, parameters: ['length', 'ttl'], handle: put },
   DELETE: {
     // The permission for the path depends on `recursive`, so the handler checks it.
     authorize: (client) => client.getRefusal('write'),

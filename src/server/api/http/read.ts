@@ -1,4 +1,4 @@
-import { limits } from '../../../base/index.ts';
+import { getLeftMs, limits } from '../../../base/index.ts';
 import { adviseOnEtcdNamesakes } from '../../../client/index.ts';
 import { formatWrittenBy, type NativeFile } from '../../../protocol/native/index.ts';
 import type { Exchange } from './exchange.ts';
@@ -59,7 +59,7 @@ async function getFile(
 function sendFile(
   { request, response, session }: Exchange,
   path: string,
-  { ageMs, at, body, by, revision }: Reply<'get'>,
+  { ageMs, at, body, by, clusterMs, lease, revision }: Reply<'get'>,
 ): void {
   const headers = {
     'doozer-id': session.formatResumeId(at),
@@ -68,6 +68,7 @@ function sendFile(
   if (revision === 0) throw notFound(path, headers);
   const tagged = {
     etag: `"${revision}"`,
+    ...(clusterMs !== undefined && { 'doozer-left-ms': getLeftMs(lease, clusterMs) }),
     ...(by && { 'doozer-by': formatWrittenBy(by) }),
     ...headers,
   };
@@ -159,7 +160,7 @@ async function walk(
     return parts.end('');
   }
   const glob = what === 'file' ? path : `${path === '/' ? '' : path}/**`;
-  const line = (file: NativeFile) => `${formatFileJson(file)}\n`;
+  const line = (file: NativeFile, clusterMs?: number) => `${formatFileJson(file, clusterMs)}\n`;
   await writePages(exchange, glob, at, line, (lines) => parts.write(lines));
   parts.end('');
 }
@@ -174,7 +175,7 @@ export async function writePages(
   { connection, session }: Exchange,
   glob: string,
   at: number,
-  format: (file: NativeFile) => string,
+  format: (file: NativeFile, clusterMs?: number) => string,
   write: (lines: string) => Promise<void> | null,
   scopeId?: number,
 ): Promise<void> {
@@ -201,7 +202,9 @@ export async function writePages(
     more = page.more;
     if (page.files.length === 0) return null;
     const { bytes } = connection.memory.unwrittenOutput;
-    return connection.runInTurn(bytes, () => write(page.files.map(format).join('')));
+    return connection.runInTurn(bytes, () =>
+      write(page.files.map((file) => format(file, page.clusterMs)).join('')),
+    );
   };
   while (more) await writePage();
 }

@@ -19,6 +19,7 @@ import type { Exchange } from './exchange.ts';
 import { formatBodyField } from './fields.ts';
 import { Problem } from './problem.ts';
 import { mediaTypes, send } from './response.ts';
+import { toTtlField } from './ttl.ts';
 import { withoutSession } from './write.ts';
 
 /**
@@ -137,18 +138,17 @@ function parseOperation(fields: JsonFieldReader): NativeOperation {
         body: fields.body(),
         rev: fields.integer('guard', -1),
         lease: fields.lease(),
+        ...fields.ttl(),
       };
     case 'del':
       return { kind: 'delete', path, rev: fields.integer('guard', -1) };
     case 'create':
-      return { kind, prefix: path, body: fields.body(), lease: fields.lease() };
-    default:
-      return {
-        kind: 'count',
-        path,
-        delta: fields.integer('delta'),
-        rev: fields.integer('guard', -1),
-      };
+      return { kind, prefix: path, body: fields.body(), lease: fields.lease(), ...fields.ttl() };
+    default: {
+      const [delta, rev] = [fields.integer('delta'), fields.integer('guard', -1)];
+      const ttl = fields.ttl();
+      return { kind: 'count', path, delta, rev, ...ttl, ...('ttlMs' in ttl && { isWindow: true }) };
+    }
   }
 }
 
@@ -160,7 +160,10 @@ function resultJson(operation: NativeOperation, result: NativeResult | undefined
   const path =
     operation.kind === 'create' ? sequencePath(operation.prefix, revision) : operation.path;
   const head = `{"operation":"${word}","path":"${path}","revision":${revision}`;
-  if (result?.kind === 'counted') return `${head},"sum":${result.value}}`;
+  if (result?.kind === 'counted') {
+    const left = result.leftMs === undefined ? '' : `,"leftMs":${result.leftMs}`;
+    return `${head},"sum":${result.value}${left}}`;
+  }
   return file === null ? `${head}}` : `${head},${formatBodyField(file.body)}}`;
 }
 
@@ -225,6 +228,10 @@ class JsonFieldReader {
     const id = this.integer('lease', noLease);
     if (id >= 0) return leaseId(id);
     throw this.#createProblem('"lease" must be a lease id, or 0 for no lease');
+  }
+
+  ttl(): ReturnType<typeof toTtlField> {
+    return toTtlField(this.#takeField('ttl'));
   }
 
   /** Reads the body from `body` (text) or `bodyBase64`. */

@@ -26,6 +26,7 @@ import { Problem } from './problem.ts';
 import { preconditionFailed } from './read.ts';
 import { mediaTypes, StreamedResponse, send } from './response.ts';
 import type { HttpSession } from './session.ts';
+import { toTtlField } from './ttl.ts';
 
 /**
  * The request fields for a write that is not part of a session. Such a write is not deduplicated if
@@ -42,13 +43,16 @@ export async function put(exchange: Exchange, path: string): Promise<void> {
   const { parameters, request, response, session } = exchange;
   const { leaseLengthMsMax, leaseLengthMsMin } = limits;
   const lengthMs = parameters.duration('length', leaseLengthMsMin, leaseLengthMsMax);
+  const ttl = toTtlField(parameters.text('ttl'));
+  if (lengthMs !== null && ttl.ttlMs !== undefined)
+    throw new Problem('ERR_BAD_ARGUMENT', 'Pass only one of "ttl", "length"');
   const conditions = new Preconditions(request.headers);
   const body = await readBody(request, response, valueBytesMaxAt(path));
-  if (lengthMs !== null) checkInstance(path, body);
+  if (lengthMs !== null || ttl.ttlMs !== undefined) checkInstance(path, body);
   let result: PutResult;
   try {
     result = await (lengthMs === null
-      ? store(session, path, body, conditions, noLease)
+      ? store(session, path, body, conditions, { lease: noLease, ...ttl })
       : storeWithLease(session, path, body, conditions, lengthMs));
   } catch (error) {
     const isDirectory = error instanceof Problem && error.code === 'ERR_IS_DIRECTORY';
@@ -96,11 +100,11 @@ async function store(
   path: string,
   body: Uint8Array,
   conditions: Preconditions,
-  lease: LeaseId,
+  life: { readonly lease: LeaseId; readonly ttlMs?: number },
 ): Promise<PutResult> {
   const rev = anyRevision;
   if (!conditions.isEmpty) {
-    return writeIf(session, path, conditions, { kind: 'set', path, body, rev, lease });
+    return writeIf(session, path, conditions, { kind: 'set', path, body, rev, ...life });
   }
   const tag = session.nextTag();
   const { revision } = await session.request({
@@ -109,7 +113,7 @@ async function store(
     path,
     body,
     rev,
-    lease,
+    ...life,
     ...withoutSession,
   });
   return { revision, isNew: await isNew(session, path, revision) };
@@ -141,7 +145,7 @@ async function storeWithLease(
   const lease = isOwn ? found.lease : await grantLease(session, lengthMs);
   try {
     return await session.renewDuring(
-      store(session, path, body, conditions, lease),
+      store(session, path, body, conditions, { lease }),
       lease,
       lengthMs,
     );

@@ -1,6 +1,8 @@
 import {
   ClusterError,
   type ClusterTime,
+  getLeftMs,
+  isExpiry,
   type LeaseId,
   limits,
   type Term,
@@ -177,7 +179,11 @@ export class LeaderLeases {
           if (error !== null) waiter.onFailed(toRetryableError(error));
           else
             waiter.onRemainingMs(
-              leases.map((id) => this.#remainingMs(leadership, id, requestedMs, ends.get(id))),
+              leases.map((id) =>
+                isExpiry(id) && !renew
+                  ? getLeftMs(id, this.#deps.clusterTime())
+                  : this.#remainingMs(leadership, id, requestedMs, ends.get(id)),
+              ),
             );
         };
         if (ends.size === 0) respond(null);

@@ -78,6 +78,9 @@ export class UnconfirmedChanges {
         return this.#addLeasedFiles(state, [command.lease]);
       case 'expire':
         return this.#addLeasedFiles(state, command.leases);
+      case 'expireFiles':
+        for (const path of command.paths) this.#addWrite(path);
+        return;
       case 'publish': {
         // Heartbeats end almost every log, and would block all listings of the root.
         const { files, node } = command;

@@ -74,6 +74,7 @@ export function isClusterCommand({ command, author }: Write): boolean {
   if (author !== undefined) return false;
   switch (command.kind) {
     case 'expire':
+    case 'expireFiles':
     case 'checkpoint':
     case 'publish':
     case 'found':

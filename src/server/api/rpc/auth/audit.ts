@@ -68,7 +68,8 @@ function writes(change: Change, matches: PathPredicate): boolean {
 }
 
 const isRange = (change: Change): boolean =>
-  change.kind === 'deleteTree' || ('paths' in change && !change.paths.isExact);
+  change.kind === 'deleteTree' ||
+  (change.kind !== 'expireFiles' && 'paths' in change && !change.paths.isExact);
 
 /** Returns the path or path prefix that `change` writes, or `null` if there is none. */
 function getWrittenPath(change: Change): string | null {

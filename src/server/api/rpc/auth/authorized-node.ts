@@ -210,6 +210,10 @@ export class AuthorizedNode implements ClientNode {
     return this.#node.stateAgeMs();
   }
 
+  estimateClusterTime(): number {
+    return this.#node.estimateClusterTime();
+  }
+
   oldestRevision(): Revision {
     return this.#node.oldestRevision();
   }

@@ -2,6 +2,7 @@ import {
   ClusterError,
   type ErrorCode,
   errorCodes,
+  expiryAuthorName,
   type NodeId,
   type Revision,
 } from '../../../../base/index.ts';
@@ -78,7 +79,7 @@ export function toWriteReply(request: WriteRequest, reply: Reply): NativeReply {
       if (request.kind !== 'create') return { kind: 'revision', tag, revision };
       return { kind: 'created', tag, path: sequencePath(request.prefix, revision), revision };
     case 'counted':
-      return { kind: 'counted', tag, value: reply.value, revision };
+      return { kind: 'counted', tag, value: reply.value, revision, leftMs: reply.leftMs };
     case 'granted': {
       const lengthMs = request.kind === 'grant' ? request.lengthMs : 0;
       return { kind: 'lease', tag, lease: reply.lease, lengthMs, leftMs: lengthMs };
@@ -190,7 +191,9 @@ export function toNativeEvent(event: Event, previous: boolean): NativeEvent {
     return lastConversion.made;
   const { kind, path, body, revision, lease } = event;
   const before = previous ? event.previous : null;
-  const made = { kind, path, body, revision, previous: before, by: writtenBy(event), lease };
+  // To a watcher, an expiry is the cluster's own change, like the end of a lease.
+  const by = event.by?.name === expiryAuthorName ? null : writtenBy(event);
+  const made = { kind, path, body, revision, previous: before, by, lease };
   lastConversion = { of: event, previous, made };
   return made;
 }

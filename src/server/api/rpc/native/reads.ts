@@ -1,6 +1,7 @@
 import {
   AssertionError,
   ClusterError,
+  isExpiry,
   limits,
   must,
   noBytes,
@@ -51,11 +52,14 @@ import { estimateNativeScan, estimateReply } from './sizes.ts';
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type Outcome = NativeReply | ClusterError;
 
+type ClusterClock = Pick<ClientNode, 'estimateClusterTime'>;
+
 export type NativeReadContext = ReadContext & {
   /** Returns how old the view may be, for a read that accepts a stale one. */
   readonly getViewAgeMs: () => number | null;
   /** Returns the latest state, which may be newer than `view`. */
   readonly getLatestView: () => View;
+  readonly node: ClusterClock;
   readonly scanPastChanges: ClientNode['scanPastChanges'];
   readonly author: Author;
   readonly serverLimits: ServerLimits;
@@ -127,8 +131,12 @@ export function getNativePage(request: NativeRequest, outcome: Outcome): Listing
   return { revision: outcome.at, isFirst, isLast: !outcome.more };
 }
 
-export const valueReply = (
+const getClusterMsFor = (file: File | null, node: ClusterClock): number | undefined =>
+  file !== null && isExpiry(file.lease) ? node.estimateClusterTime() : undefined;
+
+const valueReply = (
   tag: number,
+  node: ClusterClock,
   view: View,
   file: File | null,
   ageMs: number | null,
@@ -142,15 +150,16 @@ export const valueReply = (
   lease: file?.lease ?? noLease,
   ageMs,
   by: file && writtenBy(file),
+  clusterMs: getClusterMsFor(file, node),
 });
 
 function* scanGet(
   request: OfKind<'get'>,
-  { getViewAgeMs, scope, view }: NativeReadContext,
+  { getViewAgeMs, node, scope, view }: NativeReadContext,
 ): ReadScan<Outcome> {
   const path = parsePath(request.path);
   const file = path === null ? null : fileAt(view, path);
-  const build = (): NativeReply => valueReply(request.tag, view, file, getViewAgeMs());
+  const build = (): NativeReply => valueReply(request.tag, node, view, file, getViewAgeMs());
   if (file !== null) return new UnloadedOutcome([file], build);
   if (path === null) return build();
   if (yield* scanIsDirectory(view, path)) {
@@ -161,7 +170,7 @@ function* scanGet(
 
 function* statReply(
   request: OfKind<'stat'>,
-  { getViewAgeMs, cursors, view }: NativeReadContext,
+  { getViewAgeMs, cursors, node, view }: NativeReadContext,
 ): Scan<Outcome> {
   const path = parsePath(request.path);
   const stat: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
@@ -177,6 +186,7 @@ function* statReply(
     lease: file?.lease ?? noLease,
     ageMs: getViewAgeMs(),
     by: file && writtenBy(file),
+    clusterMs: getClusterMsFor(file, node),
   };
 }
 
@@ -233,6 +243,10 @@ function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<O
     const bodies = readBodies(stored);
     const files = items.map((item, i) => toNativeFile(item, bodies[i] as Uint8Array));
     const page = { tag, at: view.revision, files, more, ageMs: read.getViewAgeMs() };
+    if (stored.some(({ lease }) => isExpiry(lease))) {
+      const clusterMs = read.node.estimateClusterTime();
+      return { kind: 'files', ...page, scopeId: scope?.id ?? 0, clusterMs };
+    }
     return { kind: 'files', ...page, ...(scope && { scopeId: scope.id }) };
   };
   const pathBytes = items.reduce((sum, { path }) => sum + path.length, 0);
@@ -362,6 +376,7 @@ export class NativeReadQueue {
           scanNativeRead(request, {
             getViewAgeMs: this.#createViewAgeGetter(request),
             getLatestView: this.#getLatestView,
+            node: client.node,
             scanPastChanges: (query) => client.node.scanPastChanges(query),
             author: client.author,
             serverLimits: client.limits,
@@ -389,7 +404,9 @@ export class NativeReadQueue {
       const file = path === null ? undefined : view.files.get(path);
       if (file !== undefined && this.#session.responseGate.canSendFile(file)) {
         const ageMs = request.least === null ? null : node.stateAgeMs();
-        return this.#respond(valueReply(tag, view, file, ageMs === null ? null : Math.ceil(ageMs)));
+        return this.#respond(
+          valueReply(tag, node, view, file, ageMs === null ? null : Math.ceil(ageMs)),
+        );
       }
     }
     this.#queue.add(request, 'rev' in request ? request.rev : null);

@@ -1,4 +1,10 @@
-import { ClusterError, keyRandomBits, limits, unreachable } from '../../../../base/index.ts';
+import {
+  ClusterError,
+  keyRandomBits,
+  limits,
+  truncateForMessage,
+  unreachable,
+} from '../../../../base/index.ts';
 import {
   type Command,
   type Compare,
@@ -86,10 +92,14 @@ function toKeysCommand(
 type NativeWrite = Exclude<NativeOperation, { readonly kind: 'get' }>;
 
 function toWrite(write: NativeWrite, { server }: WriteLimits): Write | ClusterError {
+  const ttlMs = write.kind === 'delete' ? undefined : write.ttlMs;
+  const ttlError = ttlMs === undefined ? null : checkTtl(write, ttlMs);
+  if (ttlError !== null) return ttlError;
   if (write.kind === 'create') {
     const { prefix, body, lease } = write;
     const error = checkPrefix(prefix, server) ?? checkBody(prefix, body, server);
-    return error ?? { kind: 'create', prefix, body, ...leaseField(lease) };
+    const life = ttlMs === undefined ? leaseField(lease) : { ttlMs };
+    return error ?? { kind: 'create', prefix, body, ...life };
   }
   const path = checkPath(write.path, server);
   if (path instanceof ClusterError) return path;
@@ -97,17 +107,32 @@ function toWrite(write: NativeWrite, { server }: WriteLimits): Write | ClusterEr
   switch (write.kind) {
     case 'set': {
       const { body, lease } = write;
-      return (
-        checkBody(path, body, server) ?? { kind: 'set', path, body, guard, ...leaseField(lease) }
-      );
+      const error = checkBody(path, body, server);
+      if (ttlMs !== undefined) return error ?? { kind: 'set', path, body, guard, ttlMs };
+      return error ?? { kind: 'set', path, body, guard, ...leaseField(lease) };
     }
     case 'delete':
       return { kind: 'delete', path, guard };
-    case 'count':
-      return { kind: 'count', path, delta: write.delta, guard };
+    case 'count': {
+      const { delta, isWindow = false } = write;
+      return ttlMs === undefined
+        ? { kind: 'count', path, delta, guard }
+        : { kind: 'count', path, delta, guard, ttlMs, isWindow };
+    }
     default:
       return unreachable(write);
   }
+}
+
+function checkTtl(write: NativeWrite, ttlMs: number): ClusterError | null {
+  const { ttlMsMax, ttlMsMin } = limits;
+  const path = 'path' in write ? write.path : write.prefix;
+  let reason: string;
+  if ('lease' in write && write.lease !== 0) reason = 'pass either a ttl or a lease';
+  else if (ttlMs < ttlMsMin || ttlMs > ttlMsMax) reason = 'it must be from 1 s to 366 days';
+  else return null;
+  const message = `Cannot write "${truncateForMessage(path)}" with a ttl of ${ttlMs} ms: ${reason}`;
+  return new ClusterError('ERR_BAD_ARGUMENT', message);
 }
 
 const leaseField = (

@@ -1,0 +1,19 @@
+// A file with a time to live has an expiry in place of a lease. See ADR 3.
+import { type ClusterTime, type LeaseId, leaseId } from './ids.ts';
+
+/** Above every log index, and so above the id of every lease that is granted. */
+const firstExpiry = 1e15;
+
+/** Returns true if the `lease` of a file is a time at which it expires, rather than a granted lease. */
+export const isExpiry = (lease: number): boolean => lease >= firstExpiry;
+
+export const toExpiry = (deadlineMs: number): LeaseId => leaseId(firstExpiry + deadlineMs);
+
+export const getDeadline = (expiry: number): ClusterTime => (expiry - firstExpiry) as ClusterTime;
+
+/** Returns the time until an expiry, which is 0 if the file is about to be deleted. */
+export const getLeftMs = (expiry: number, clusterMs: number): number =>
+  Math.max(0, getDeadline(expiry) - clusterMs);
+
+/** The author of the deletion of an expired file. No account can have this name. */
+export const expiryAuthorName = '(expired)';
