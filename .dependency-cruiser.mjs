@@ -1,6 +1,12 @@
 // Import rules derived from tools/lib/architecture.mjs. Each rule's comment is printed with its violations.
 // docs/internals/architecture.md explains the layers.
-import { entryPoints, modules, modulesOfKind, nestedModules } from './tools/lib/architecture.mjs';
+import {
+  entryPoints,
+  importedByFile,
+  modules,
+  modulesOfKind,
+  nestedModules,
+} from './tools/lib/architecture.mjs';
 
 /** Matches the files of a module, without those of modules nested in it. */
 function filesOf(name) {
@@ -31,7 +37,7 @@ const moduleRules = Object.entries(modules).flatMap(([name, { may, npm }]) => [
     `through-index-${name}`,
     'Import another module through its index.ts, never through a file inside it.',
     { path: filesOf(name) },
-    { path: '^src/', pathNot: [filesOf(name), indexes] },
+    { path: '^src/', pathNot: [filesOf(name), indexes, ...importedByFile.map(filesOf)] },
   ),
   rule(
     `own-index-${name}`,
@@ -114,7 +120,7 @@ const commonRules = [
         '/index\\.ts$',
         '\\.d\\.ts$',
         '^src/server/embed/node-(worker|copier)\\.ts$',
-        '^src/cli/process/guard-main\\.ts$',
+        '^src/cli/kit/process/guard-main\\.ts$',
         '^src/web/main\\.tsx$',
         '^src/cli/launch/(launch|.+-program)\\.ts$',
       ],

@@ -49,7 +49,7 @@ for (const name of Object.keys(env))
 
 /** Returns the URI parameter for the secret that the nodes will find. Needs the installed packages. */
 async function readSecretParameter() {
-  const loader = pathToFileURL(join(top, 'src/cli/doozerd/load-settings.ts'));
+  const loader = pathToFileURL(join(top, 'src/cli/node-settings/load-settings.ts'));
   const { loadSettings } = await import(loader.href);
   const settings = await loadSettings([], { env, printError: () => {} }, ['secret']);
   const secret = settings.get('secret')?.values.at(-1);

@@ -142,6 +142,8 @@ export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
 export { intendedOption, optionHint } from './option-names.ts';
 export type { Prng } from './prng.ts';
 export { createPrng } from './prng.ts';
+export { formatBar, type ProgressReporter } from './progress.ts';
+export { quote, typographicQuotes, unquote } from './quoted.ts';
 export {
   formatMembershipRefusal,
   formatRevisionMismatch,

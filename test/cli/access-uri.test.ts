@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { parseUri } from '../../src/client/connect/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { nodeTls, pemFile } from '../support/certificates.ts';

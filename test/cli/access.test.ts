@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
-import { doozer } from '../../src/cli/doozer.ts';
-import { errorText } from '../../src/cli/output/errors.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
+import { errorText } from '../../src/cli/kit/output/errors.ts';
 import { nameInSecret, parseAccess } from '../../src/protocol/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';

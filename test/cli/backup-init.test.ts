@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { useS3Env } from '../io/object-store/support/env.ts';
 import { s3Server } from '../io/object-store/support/s3-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';

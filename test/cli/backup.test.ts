@@ -10,7 +10,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { openStore } from '../../src/io/object-store/index.ts';
 import { listReachableAddresses } from '../../src/io/system/index.ts';

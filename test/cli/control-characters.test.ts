@@ -1,7 +1,7 @@
 // @slow
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { quote, unquote } from '../../src/cli/arguments/quoted.ts';
-import { doozer } from '../../src/cli/doozer.ts';
+import { quote, unquote } from '../../src/base/quoted.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { formatPrettyLine } from '../../src/io/system/logger.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/base/index.ts';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { withEnoughTime } from '../support/enough-time.ts';

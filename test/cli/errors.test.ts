@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
-import { errorText, formatErrorLine } from '../../src/cli/output/errors.ts';
+import { errorText, formatErrorLine } from '../../src/cli/kit/output/errors.ts';
 import { ambiguousTimeError } from '../../src/core/watch/index.ts';
 
 it('suggests "doozer status" after a timeout', () => {

@@ -1,6 +1,10 @@
 // Fake health responses for a three-node cluster.
 import { logIndex, nodeId, revision, term } from '../../src/base/index.ts';
-import { type ClockOffset, type NodeResponse, toSurvey } from '../../src/cli/operators/survey.ts';
+import {
+  type ClockOffset,
+  type NodeResponse,
+  toSurvey,
+} from '../../src/cli/doozer/status/survey.ts';
 import type { Health } from '../../src/client/index.ts';
 
 export const idA = nodeId('AAAAAAAAAAAAAAAA');

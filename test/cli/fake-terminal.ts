@@ -1,6 +1,6 @@
-import type { ChildProgram } from '../../src/cli/process/child.ts';
-import type { TerminatingSignal } from '../../src/cli/process/signals.ts';
-import { ClosedOutput, type Terminal } from '../../src/cli/terminal.ts';
+import type { ChildProgram } from '../../src/cli/kit/process/child.ts';
+import type { TerminatingSignal } from '../../src/cli/kit/process/signals.ts';
+import { ClosedOutput, type Terminal } from '../../src/cli/kit/terminal.ts';
 
 /** A fake program that exits when the test calls `end`. */
 export class FakeChild implements ChildProgram {

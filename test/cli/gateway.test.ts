@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { silentPort } from '../client/fake-server.ts';
 import { pemFile } from '../support/certificates.ts';
 import { FakeTerminal } from './fake-terminal.ts';

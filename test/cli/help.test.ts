@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 async function help(...words: string[]) {

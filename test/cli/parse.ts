@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { translateCommandLine } from '../../src/cli/arguments/other-tools.ts';
-import { dispatch } from '../../src/cli/doozer.ts';
-import { createProgram } from '../../src/cli/program/doozer.ts';
+import { dispatch } from '../../src/cli/doozer/main.ts';
+import { createProgram } from '../../src/cli/doozer/program.ts';
+import { translateCommandLine } from '../../src/cli/kit/arguments/other-tools.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 /** Parses a command line as `doozer` does, without running it. @throws CliError */

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { showFileName } from '../../src/base/index.ts';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
-import { settingSpecs, variableName } from '../../src/cli/doozerd/names.ts';
-import { maskSecrets } from '../../src/cli/process/process-name.ts';
+import { maskSecrets } from '../../src/cli/kit/process/process-name.ts';
+import { settingSpecs, variableName } from '../../src/cli/node-settings/names.ts';
 import { createAuthority } from '../../src/io/x509/index.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 

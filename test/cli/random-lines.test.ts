@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { scale } from '../support/scale.ts';

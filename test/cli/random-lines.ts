@@ -1,7 +1,11 @@
 import type { Command } from 'commander';
 import * as fc from 'fast-check';
-import { helpOption, listCommandPath, listCommands } from '../../src/cli/arguments/command-line.ts';
 import { createDoozerdProgram, createProgram } from '../../src/cli/index.ts';
+import {
+  helpOption,
+  listCommandPath,
+  listCommands,
+} from '../../src/cli/kit/arguments/command-line.ts';
 import { anyText } from '../support/any-text.ts';
 
 const program = createProgram();

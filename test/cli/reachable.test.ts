@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
-import { doozer } from '../../src/cli/doozer.ts';
-import { reportReachability } from '../../src/cli/reachable.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
+import { reportReachability } from '../../src/cli/doozer/reachable.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';

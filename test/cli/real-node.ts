@@ -1,6 +1,6 @@
 // Runs `doozer` in this process against a real node, which all tests of a file share.
 import { afterAll, beforeAll } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import type { Client } from '../../src/client/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';

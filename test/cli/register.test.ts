@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../src/base/index.ts';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';

@@ -1,8 +1,8 @@
 // @slow
 // The rules that the command line and the web view share. Each case runs through both.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { summariseBackup } from '../../src/cli/backup/status.ts';
-import { doozer } from '../../src/cli/doozer.ts';
+import { summariseBackup } from '../../src/cli/doozer/backup/status.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import type { Client, Lease } from '../../src/client/index.ts';
 import type { BackupHealth } from '../../src/protocol/native/index.ts';
 import { toBackupFacts } from '../../src/server/api/web/backup-facts.ts';

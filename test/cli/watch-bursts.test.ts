@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { lastOfEachBurst } from '../../src/cli/watch-bursts.ts';
+import { lastOfEachBurst } from '../../src/cli/doozer/watch/bursts.ts';
 
 it('cuts off a burst that does not end, and loses no last item', async () => {
   vi.useFakeTimers();

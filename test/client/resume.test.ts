@@ -1,7 +1,7 @@
 // A listing whose revision is compacted between two pages resumes after the last item that it
 // received.
 import { expect, test } from 'vitest';
-import { doozer } from '../../src/cli/doozer.ts';
+import { doozer } from '../../src/cli/doozer/main.ts';
 import { createListing } from '../../src/client/data/listing.ts';
 import { FakeTerminal } from '../cli/fake-terminal.ts';
 import { FakeCluster } from './fake-cluster.ts';

@@ -1,9 +1,9 @@
 // Parses every command line of the manual and of the help, without running it.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { listCommands } from '../../src/cli/arguments/command-line.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { createDoozerdProgram, createProgram, formatHelp } from '../../src/cli/index.ts';
+import { listCommands } from '../../src/cli/kit/arguments/command-line.ts';
 import { filesUnder } from '../../tools/lib/files.mjs';
 import { FakeTerminal } from '../cli/fake-terminal.ts';
 import { parseDoozer } from '../cli/parse.ts';

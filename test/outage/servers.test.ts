@@ -2,7 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test, vi } from 'vitest';
-import { createProgram } from '../../src/cli/program/doozer.ts';
+import { createProgram } from '../../src/cli/doozer/program.ts';
 import { catalogRoutes } from '../../src/core/catalog/query.ts';
 import { doozerVerbs } from '../../src/protocol/legacy/index.ts';
 import { routes } from '../../src/server/api/http/http-api.ts';

@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { nodeId } from '../../src/base/index.ts';
-import { printJson } from '../../src/cli/formats/json.ts';
+import { printJson } from '../../src/cli/doozer/formats/json.ts';
 import {
   bootFile,
   clusterNameFile,

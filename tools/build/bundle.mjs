@@ -107,7 +107,7 @@ const bundleModules = () =>
   build({
     ...common,
     entryPoints: {
-      'guard-main': source('cli/process/guard-main.ts'),
+      'guard-main': source('cli/kit/process/guard-main.ts'),
       doozer: source(`${library.doozer}/index.ts`),
       node: source(`${library.node}/index.ts`),
       ...Object.fromEntries(startedByName.map((name) => [name, source(`server/embed/${name}.ts`)])),

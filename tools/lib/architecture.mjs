@@ -66,7 +66,13 @@ export const modules = {
   'agent/supervisor':       { kind: 'system', may: ['base', 'core/services', 'core/secrets', 'io/interfaces', 'io/async', 'io/directories', 'agent/run-state', 'agent/run-loop'], npm: ['koffi'] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
-  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml', 'pino', 'koffi'] },
+  'agent/mirror':           { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'client', 'client/connect'], npm: [] },
+  'cli/kit':                { kind: 'system', may: ['base', 'core/paths', 'core/secrets', 'protocol', 'io/directories', 'client', 'client/discovery', 'server/backup', 'agent/supervisor'], npm: ['chrono-node', 'commander', 'koffi'] },
+  'cli/node-settings':      { kind: 'system', may: ['base', 'core/secrets', 'core/documents', 'io/system', 'client/discovery', 'server/daemon', 'cli/kit'], npm: ['yaml'] },
+  'cli/doozer-etcd':        { kind: 'system', may: ['base', 'core/documents', 'core/tree', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'client/discovery', 'server/daemon', 'agent/mirror', 'cli/kit', 'cli/node-settings'], npm: ['commander', 'koffi'] },
+  'cli/doozerd':            { kind: 'system', may: ['base', 'core/paths', 'core/tree', 'io/interfaces', 'io/system', 'io/tls', 'io/x509', 'client/discovery', 'server/daemon', 'cli/kit', 'cli/node-settings', 'cli/doozer-etcd'], npm: ['commander'] },
+  'cli/doozer':             { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway', 'agent/mirror', 'cli/kit', 'cli/node-settings', 'cli/doozerd'], npm: ['commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml'] },
+  cli:                      { kind: 'system', may: ['base', 'io/directories', 'cli/kit', 'cli/doozerd', 'cli/doozer'], npm: [] },
   web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'server/api/web'], npm: ['@bufbuild/protobuf', 'preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
 };
 
@@ -97,6 +103,12 @@ export const entryPoints = [
   'server/api/web/page-types',
   'server/daemon/config',
 ];
+
+/**
+ * Other modules import these file by file, and their index.ts only describes them. Through an index, every
+ * start of a command would evaluate the files of all others.
+ */
+export const importedByFile = names.filter((name) => /^(cli\/|operations$)/.test(name));
 
 export const modulesOfKind = (...kinds) =>
   names.filter((name) => kinds.includes(modules[name].kind));

@@ -1,6 +1,6 @@
 import { readYaml } from '../../core/documents/yaml-syntax/index.ts';
-import { badUsageError } from '../doozerd/setting.ts';
-import { type EtcdFlag, findEtcdFlag } from './flags.ts';
+import { type EtcdFlag, findEtcdFlag } from '../node-settings/etcd-flags.ts';
+import { badUsageError } from '../node-settings/setting.ts';
 
 /** `flag` is undefined if etcd has no such option. */
 export type GivenEntry = {

@@ -4,6 +4,14 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
+import {
+  checkLimits,
+  SnapshotFile,
+  splitLastRevision,
+  splitWithUnknownValues,
+  toChunks,
+  toImportedAuth,
+} from '../../agent/mirror/index.ts';
 import { formatShellCommand } from '../../base/index.ts';
 import {
   EtcdSnapshotReader,
@@ -13,11 +21,7 @@ import {
   type SnapshotSummary,
 } from '../../protocol/etcd/index.ts';
 import type { InitialEtcdData } from '../../server/daemon/index.ts';
-import { unusableOptionError } from '../doozerd/setting.ts';
-import { toImportedAuth } from '../etcd/import-auth.ts';
-import { SnapshotFile } from '../etcd/snapshot-file.ts';
-import { checkLimits, splitLastRevision, splitWithUnknownValues } from '../etcd/snapshot-limits.ts';
-import { toChunks } from '../etcd/write-snapshot.ts';
+import { unusableOptionError } from '../node-settings/setting.ts';
 import { isBarrier } from './etcd-barrier.ts';
 import { createMarker, syncDirectory } from './sync.ts';
 

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../base/index.ts';
 import { createDirectories, inheritOwner } from '../../io/directories/index.ts';
-import { unusableOptionError } from '../doozerd/setting.ts';
+import { unusableOptionError } from '../node-settings/setting.ts';
 import type { Warn } from './given.ts';
 
 const noteName = 'NOT-A-BACKUP.txt';

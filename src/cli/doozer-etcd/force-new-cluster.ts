@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createDirectories } from '../../io/directories/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { describeLostValue } from '../doozerd/lost-values.ts';
+import { describeLostValue } from '../node-settings/lost-values.ts';
 import type { EtcdDataDirectory } from './data-directory.ts';
 import type { Warn } from './given.ts';
 import { createMarker } from './sync.ts';

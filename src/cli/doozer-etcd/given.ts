@@ -1,12 +1,12 @@
 // Collects etcd's flags from the command line and the environment, or from the configuration file.
-import type { GivenOptions } from '../arguments/command-line.ts';
-import { readText } from '../doozerd/load-settings.ts';
-import { parseSwitch } from '../doozerd/options.ts';
-import { badUsageError, unusableOptionError } from '../doozerd/setting.ts';
-import { serviceLink } from '../doozerd/unknown-variables.ts';
-import type { Terminal } from '../terminal.ts';
+import type { GivenOptions } from '../kit/arguments/command-line.ts';
+import type { Terminal } from '../kit/terminal.ts';
+import { type EtcdFlag, findEtcdFlag, findEtcdVariable } from '../node-settings/etcd-flags.ts';
+import { readText } from '../node-settings/load-settings.ts';
+import { parseSwitch } from '../node-settings/options.ts';
+import { badUsageError, unusableOptionError } from '../node-settings/setting.ts';
+import { serviceLink } from '../node-settings/unknown-variables.ts';
 import type { GivenEntry } from './config-file.ts';
-import { type EtcdFlag, findEtcdFlag, findEtcdVariable } from './flags.ts';
 
 /** `label` names the flag, variable or key as the user wrote it. A switch is `true` or `false`. */
 export type GivenValue = { readonly text: string; readonly label: string };

@@ -1,5 +1,5 @@
-import { releaseVersion } from '../version.ts';
-import { type EtcdFlag, etcdFlags } from './flags.ts';
+import { releaseVersion } from '../kit/version.ts';
+import { type EtcdFlag, etcdFlags } from '../node-settings/etcd-flags.ts';
 
 /** Has the lines of `etcd --version`, which installers parse. */
 export const formatVersion = (etcdVersion: string): string => `etcd Version: ${etcdVersion}

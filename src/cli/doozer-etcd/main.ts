@@ -7,19 +7,19 @@ import {
   helpOption,
   isSwitchOn,
   readOptions,
-} from '../arguments/command-line.ts';
-import { loadSettings } from '../doozerd/load-settings.ts';
-import { reportMistakes } from '../doozerd/mistakes.ts';
-import { settingSpecs } from '../doozerd/names.ts';
-import { daemonOptions } from '../doozerd/options.ts';
-import { formatSettings } from '../doozerd/print-config.ts';
-import { badUsageError, settingValue } from '../doozerd/setting.ts';
-import type { Terminal } from '../terminal.ts';
-import { releaseVersion } from '../version.ts';
+} from '../kit/arguments/command-line.ts';
+import type { Terminal } from '../kit/terminal.ts';
+import { releaseVersion } from '../kit/version.ts';
+import { etcdFlags } from '../node-settings/etcd-flags.ts';
+import { loadSettings } from '../node-settings/load-settings.ts';
+import { reportMistakes } from '../node-settings/mistakes.ts';
+import { settingSpecs } from '../node-settings/names.ts';
+import { daemonOptions } from '../node-settings/options.ts';
+import { formatSettings } from '../node-settings/print-config.ts';
+import { badUsageError, settingValue } from '../node-settings/setting.ts';
 import { EtcdDataDirectory } from './data-directory.ts';
 import { checkBarrier, createBarrier, isBarrier } from './etcd-barrier.ts';
 import { addEtcdOptions } from './etcd-options.ts';
-import { etcdFlags } from './flags.ts';
 import { allowForcingAgain, forceNewCluster } from './force-new-cluster.ts';
 import { collectFlags } from './given.ts';
 import { formatUsage, formatVersion } from './help.ts';

@@ -1,5 +1,5 @@
 import { explainUnusableCertificate } from '../../io/tls/index.ts';
-import { etcdFlags } from './flags.ts';
+import { etcdFlags } from '../node-settings/etcd-flags.ts';
 import type { PeerPort } from './translate-members.ts';
 import type { Translation } from './translation.ts';
 

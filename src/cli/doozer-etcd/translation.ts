@@ -5,7 +5,7 @@ import {
   type Setting,
   type Settings,
   unusableOptionError,
-} from '../doozerd/setting.ts';
+} from '../node-settings/setting.ts';
 import { type GivenFlags, invalidValueError, type Warn } from './given.ts';
 
 /** Builds the settings of `doozerd` from etcd's flags, on top of those from `DOOZERD_` variables. */

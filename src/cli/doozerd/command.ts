@@ -6,18 +6,18 @@ import { tlsVariables } from '../../client/discovery/index.ts';
 import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { createIssuedTlsLoader, parseAuthority } from '../../io/tls/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
-import { type CommandLine, isSwitchOn, lastGiven } from '../arguments/command-line.ts';
-import { CliError } from '../output/cli-error.ts';
-import type { Terminal } from '../terminal.ts';
-import { loadSettings } from './load-settings.ts';
-import { checkDataDirectory } from './mistakes.ts';
+import { type CommandLine, isSwitchOn, lastGiven } from '../kit/arguments/command-line.ts';
+import { CliError } from '../kit/output/cli-error.ts';
+import type { Terminal } from '../kit/terminal.ts';
+import { loadSettings } from '../node-settings/load-settings.ts';
+import { checkDataDirectory } from '../node-settings/mistakes.ts';
 import {
   describeSetting,
   type Setting,
   type Settings,
   settingValue,
   unusableOptionError,
-} from './setting.ts';
+} from '../node-settings/setting.ts';
 
 export type DoozerdContext<Options = unknown> = CommandLine & {
   readonly options: Options;

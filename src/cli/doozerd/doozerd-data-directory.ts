@@ -7,10 +7,12 @@ import {
   formatShellCommand,
 } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
-import { describeSpacesOnHold } from '../keys-on-hold.ts';
-import { CliError } from '../output/cli-error.ts';
-import { withProgress } from '../output/progress.ts';
-import type { Terminal } from '../terminal.ts';
+import { CliError } from '../kit/output/cli-error.ts';
+import { describeSpacesOnHold } from '../kit/output/keys-on-hold.ts';
+import { withProgress } from '../kit/output/progress.ts';
+import type { Terminal } from '../kit/terminal.ts';
+import { describeLostValue } from '../node-settings/lost-values.ts';
+import { type Settings, settingValue } from '../node-settings/setting.ts';
 import {
   commandUsageError,
   type DoozerdAction,
@@ -20,8 +22,6 @@ import {
   probeCredentials,
   recoverySettings,
 } from './command.ts';
-import { describeLostValue } from './lost-values.ts';
-import { type Settings, settingValue } from './setting.ts';
 
 /**
  * The exit statuses of `doozerd check`. A node can start on a damaged directory, but not on an

@@ -1,6 +1,8 @@
 import { isatty } from 'node:tty';
 import { AssertionError, ClusterError, limits, suggestName } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
+import type { RunNode } from '../doozer-etcd/main.ts';
+import { MessageLog } from '../doozer-etcd/message-log.ts';
 import {
   type CommandLine,
   findSubcommand,
@@ -8,26 +10,28 @@ import {
   type OptionProblem,
   readOptions,
   toCommanderWords,
-} from '../arguments/command-line.ts';
-import { formatHelp } from '../arguments/help.ts';
-import type { RunNode } from '../doozer-etcd/main.ts';
-import { MessageLog } from '../doozer-etcd/message-log.ts';
-import { CliError } from '../output/cli-error.ts';
-import { oneLine } from '../output/errors.ts';
-import { withEscapedOutput } from '../output/escaping.ts';
-import { ignoreDebugSignal } from '../process/debug-signal.ts';
-import { hideSecrets, nameProcess, setCommandLine } from '../process/process-name.ts';
-import { noSignals } from '../process/signals.ts';
-import { processTerminal, type Terminal } from '../terminal.ts';
-import { releaseVersion } from '../version.ts';
+} from '../kit/arguments/command-line.ts';
+import { formatHelp } from '../kit/arguments/help.ts';
+import { CliError } from '../kit/output/cli-error.ts';
+import { oneLine } from '../kit/output/errors.ts';
+import { withEscapedOutput } from '../kit/output/escaping.ts';
+import { ignoreDebugSignal } from '../kit/process/debug-signal.ts';
+import { hideSecrets, nameProcess, setCommandLine } from '../kit/process/process-name.ts';
+import { noSignals } from '../kit/process/signals.ts';
+import { processTerminal, type Terminal } from '../kit/terminal.ts';
+import { releaseVersion } from '../kit/version.ts';
+import { loadSettings } from '../node-settings/load-settings.ts';
+import {
+  reportEtcdVariables,
+  reportMistakes,
+  requireDataDirectory,
+} from '../node-settings/mistakes.ts';
+import { settingSpecs, variableName } from '../node-settings/names.ts';
+import { daemonOptions } from '../node-settings/options.ts';
+import { formatSettings } from '../node-settings/print-config.ts';
+import { badUsageError } from '../node-settings/setting.ts';
 import { commandUsageError, type DoozerdAction } from './command.ts';
-import { loadSettings } from './load-settings.ts';
-import { reportEtcdVariables, reportMistakes, requireDataDirectory } from './mistakes.ts';
-import { settingSpecs, variableName } from './names.ts';
-import { daemonOptions } from './options.ts';
-import { formatSettings } from './print-config.ts';
 import { createDoozerdProgram, doozerdDialect } from './program.ts';
-import { badUsageError } from './setting.ts';
 
 /** bin/doozer-etcd.js passes this first, so that both programs share a bundle and its code cache. */
 const etcdCommand = 'as-etcd';

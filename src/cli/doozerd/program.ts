@@ -1,9 +1,9 @@
 // The commander program of `doozerd`. The options of a node come from the table of its settings.
 import { Command, Option } from 'commander';
-import { type Dialect, helpOption } from '../arguments/command-line.ts';
-import { helpLayout } from '../arguments/help.ts';
-import { addInsistingOptions } from '../doubts/insistence.ts';
-import { type SettingSpec, settingSpecs, variableName } from './names.ts';
+import { type Dialect, helpOption } from '../kit/arguments/command-line.ts';
+import { helpLayout } from '../kit/arguments/help.ts';
+import { addInsistingOptions } from '../kit/doubts/insistence.ts';
+import { type SettingSpec, settingSpecs, variableName } from '../node-settings/names.ts';
 
 export const doozerdExamples = `  doozerd
   doozerd --config prod.yaml

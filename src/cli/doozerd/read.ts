@@ -13,7 +13,7 @@ import {
   readDataDirectory,
   walkStoredData,
 } from '../../server/daemon/index.ts';
-import { bytesField, jsonLine } from '../output/output.ts';
+import { bytesField, jsonLine } from '../kit/output/output.ts';
 import { commandUsageError, type DoozerdAction, type DoozerdContext } from './command.ts';
 
 type ReadOptions = { readonly json?: boolean; readonly limit?: string };

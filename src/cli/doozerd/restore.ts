@@ -4,9 +4,14 @@ import { parseAddress, parseListenAddress } from '../../client/discovery/index.t
 import { listReachableAddresses } from '../../io/system/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
-import { parseRestorePoint, throttleProgress, withUnixTimeHint } from '../backup/restore-point.ts';
-import { describeSpacesOnHold } from '../keys-on-hold.ts';
-import type { CliError } from '../output/cli-error.ts';
+import type { CliError } from '../kit/output/cli-error.ts';
+import { describeSpacesOnHold } from '../kit/output/keys-on-hold.ts';
+import {
+  parseRestorePoint,
+  throttleProgress,
+  withUnixTimeHint,
+} from '../kit/times/restore-point.ts';
+import { describeSetting, type Settings, settingValue } from '../node-settings/setting.ts';
 import {
   commandUsageError,
   type DoozerdContext,
@@ -15,7 +20,6 @@ import {
   probeCredentials,
   recoverySettings,
 } from './command.ts';
-import { describeSetting, type Settings, settingValue } from './setting.ts';
 
 type RestoreOptions = {
   readonly from?: string;

@@ -1,7 +1,7 @@
 // The entry point of the bundle of `doozer`. launch.ts describes its exports.
-import { runDoozer } from '../doozer.ts';
-import { createProgram } from '../program/doozer.ts';
+import { runDoozer } from '../doozer/main.ts';
+import { createProgram } from '../doozer/program.ts';
 
-export { nameCommand } from '../doozer.ts';
+export { nameCommand } from '../doozer/main.ts';
 
 export const run = (argv: readonly string[]): Promise<void> => runDoozer(createProgram, argv);

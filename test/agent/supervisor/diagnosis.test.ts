@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ProgramHealth } from '../../../src/agent/supervisor/health.ts';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
 import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
-import { createChecks } from '../../../src/cli/run/checks.ts';
+import { createChecks } from '../../../src/cli/doozer/run/checks.ts';
 import { findFreePort } from '../../support/free-addresses.ts';
 import { hasPrograms } from '../../support/programs.ts';
 import { pickColumns } from '../../support/scale.ts';

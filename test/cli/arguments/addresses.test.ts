@@ -1,6 +1,6 @@
 // Cluster addresses as users type or paste them.
 import { expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
 import { FakeTerminal } from '../fake-terminal.ts';

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
-import { getUri, withAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
+import { createProgram } from '../../../src/cli/doozer/program.ts';
+import { getUri, withAddressHint } from '../../../src/cli/kit/arguments/cluster-address.ts';
 import {
   listCommandPath,
   listCommands,
   parseGoBoolean,
-} from '../../../src/cli/arguments/command-line.ts';
-import { formatHelp } from '../../../src/cli/arguments/help.ts';
-import { createProgram } from '../../../src/cli/program/doozer.ts';
+} from '../../../src/cli/kit/arguments/command-line.ts';
+import { formatHelp } from '../../../src/cli/kit/arguments/help.ts';
 import { parseDoozer } from '../parse.ts';
 
 async function parse(line: string): Promise<string> {

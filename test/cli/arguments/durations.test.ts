@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseDuration } from '../../../src/base/index.ts';
-import { durationText } from '../../../src/cli/arguments/durations.ts';
+import { durationText } from '../../../src/cli/kit/arguments/durations.ts';
 
 describe('parseDuration()', () => {
   it.each([

@@ -1,7 +1,7 @@
 // An empty DOOZER_URI, as from a script with an unset variable, selects no cluster.
 import { mkdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

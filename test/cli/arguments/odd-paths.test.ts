@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { pathSyntaxHint } from '../../../src/core/paths/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseLongDuration } from '../../../src/base/index.ts';
-import { parseDurationOption, positiveMs } from '../../../src/cli/arguments/durations.ts';
+import { parseDurationOption, positiveMs } from '../../../src/cli/kit/arguments/durations.ts';
 
 test('parses weeks and days in addition to the usual units', () => {
   expect(parseLongDuration('1w1.5d12h')).toBe(9 * 86_400_000);

@@ -2,8 +2,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { quote, unquote } from '../../../src/cli/arguments/quoted.ts';
-import { parseTransaction } from '../../../src/cli/arguments/txn-text.ts';
+import { quote, unquote } from '../../../src/base/quoted.ts';
+import { parseTransaction } from '../../../src/cli/doozer/txn/txn-text.ts';
 import * as library from '../../../src/client/connect/index.ts';
 
 const { count, create, del, get, put, when } = library;

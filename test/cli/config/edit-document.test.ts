@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { EditError, editDocument } from '../../../src/cli/config/edit/edit-document.ts';
+import { EditError, editDocument } from '../../../src/cli/doozer/config/edit/edit-document.ts';
 
 const set = (keys, value, literal?) => ({ kind: 'set', keys, value, literal });
 const remove = (keys) => ({ kind: 'remove', keys });

@@ -4,7 +4,7 @@ import { parse as parseJson } from 'jsonc-parser';
 import { getStaticTOMLValue, parseTOML } from 'toml-eslint-parser';
 import { expect, it } from 'vitest';
 import { parse as parseYaml } from 'yaml';
-import { editDocument } from '../../../src/cli/config/edit/edit-document.ts';
+import { editDocument } from '../../../src/cli/doozer/config/edit/edit-document.ts';
 import { scale } from '../../support/scale.ts';
 import { isCollection, listEntries, RandomDocument } from './edit-random.ts';
 

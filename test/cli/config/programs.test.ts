@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { toHolderQuery } from '../../../src/protocol/native/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';

@@ -4,7 +4,7 @@ import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:f
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { Authority, readCredentials } from '../../../firedrills/support/authority.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
 import { slots } from '../../server/daemon/support/test-nodes.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';

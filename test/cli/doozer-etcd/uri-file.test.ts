@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { pemFile } from '../../support/certificates.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 import { nodes, start, stopAll } from './support.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
-import { settingSpecs, variableName } from '../../../src/cli/doozerd/names.ts';
+import { settingSpecs, variableName } from '../../../src/cli/node-settings/names.ts';
 import { createAuthority } from '../../../src/io/x509/index.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
-import { requireDataDirectory } from '../../../src/cli/doozerd/mistakes.ts';
+import { requireDataDirectory } from '../../../src/cli/node-settings/mistakes.ts';
 import { startProgram } from '../../cli/program.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

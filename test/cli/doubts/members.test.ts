@@ -1,7 +1,7 @@
 // @slow
 // The doubts of the commands that change the members, which need several nodes.
 import { afterEach, expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { isUnresponsive } from '../../../src/core/health/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';

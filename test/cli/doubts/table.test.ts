@@ -1,10 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { listCommands } from '../../../src/cli/arguments/command-line.ts';
+import { createProgram } from '../../../src/cli/doozer/program.ts';
 import { createDoozerdProgram } from '../../../src/cli/doozerd/program.ts';
-import { toTableName } from '../../../src/cli/doubts/insistence.ts';
-import { doubts } from '../../../src/cli/doubts/table.ts';
-import { createProgram } from '../../../src/cli/program/doozer.ts';
+import { listCommands } from '../../../src/cli/kit/arguments/command-line.ts';
+import { toTableName } from '../../../src/cli/kit/doubts/insistence.ts';
+import { doubts } from '../../../src/cli/kit/doubts/table.ts';
 import { doubtsPage, withDoubtsTable } from '../../../tools/man/doubts.ts';
 import { configCases } from './config-cases.ts';
 import { fileCases } from './file-cases.ts';

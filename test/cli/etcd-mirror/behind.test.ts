@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
+import { RevisionQueue } from '../../../src/agent/mirror/revision-queue.ts';
+import { SnapshotBudget } from '../../../src/agent/mirror/snapshot-budget.ts';
 import { limits } from '../../../src/base/index.ts';
-import { RevisionQueue } from '../../../src/cli/etcd/mirror/revision-queue.ts';
-import { SnapshotBudget } from '../../../src/cli/etcd/mirror/snapshot-budget.ts';
 import { limitReads } from '../../support/short-io.ts';
 import {
   etcdctl,

@@ -2,9 +2,9 @@
 import { getEventListeners, once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { GrpcConnection } from '../../../src/cli/etcd/mirror/grpc.ts';
-import { LeaseCopier } from '../../../src/cli/etcd/mirror/leases.ts';
-import { orStopped } from '../../../src/cli/etcd/mirror/signals.ts';
+import { GrpcConnection } from '../../../src/agent/mirror/grpc.ts';
+import { LeaseCopier } from '../../../src/agent/mirror/leases.ts';
+import { orStopped } from '../../../src/agent/mirror/signals.ts';
 import { connect as connectToDoozer } from '../../../src/client/connect/index.ts';
 import { expectSameKeys, startMirror, startSourceNode } from './support.ts';
 

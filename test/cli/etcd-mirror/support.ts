@@ -1,7 +1,7 @@
 // Runs the forms of `doozer etcd import` in this process, between a source and a real node.
 import { execFileSync } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import { startNode } from '../../server/api/etcd/users/support.ts';
 import { startEtcd } from '../../support/etcd-process.ts';

@@ -6,7 +6,7 @@ import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ClusterError, formatShellCommand, limits } from '../../../src/base/index.ts';
-import { readPastFiles } from '../../../src/cli/commands/history-at.ts';
+import { readPastFiles } from '../../../src/cli/doozer/history/history-at.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { canRun } from '../../support/programs.ts';
 import { pickColumns, pickShare } from '../../support/scale.ts';

@@ -4,7 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../../client/fake-server.ts';
 import { canRun } from '../../support/programs.ts';

@@ -3,8 +3,8 @@ import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parse as parseYaml } from 'yaml';
 import { limits } from '../../../src/base/index.ts';
-import { printers, readDocument } from '../../../src/cli/formats/document.ts';
-import { arrangeLists } from '../../../src/cli/formats/lists.ts';
+import { printers, readDocument } from '../../../src/cli/doozer/formats/document.ts';
+import { arrangeLists } from '../../../src/cli/doozer/formats/lists.ts';
 import { scale } from '../../support/scale.ts';
 import { useRealNode } from '../real-node.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { Client } from '../../../src/client/index.ts';
 import { internAuthor } from '../../../src/core/tree/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';

@@ -8,8 +8,8 @@ import {
   formatOfFile,
   printers,
   readDocument,
-} from '../../../src/cli/formats/document.ts';
-import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers.ts';
+} from '../../../src/cli/doozer/formats/document.ts';
+import { envMarkers, yamlMarkers } from '../../../src/cli/doozer/formats/export-markers.ts';
 import { anyText } from '../../support/any-text.ts';
 import { scale } from '../../support/scale.ts';
 import { numbered, useRealNode } from '../real-node.ts';

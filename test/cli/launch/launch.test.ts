@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { createQuickProgram } from '../../../src/cli/doozer/program.ts';
 import { quickCommands } from '../../../src/cli/launch/launch.ts';
-import { createQuickProgram } from '../../../src/cli/program/doozer.ts';
 import { top } from '../../../tools/lib/files.mjs';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
@@ -175,11 +175,16 @@ test('a short command evaluates no other command, no logger, no metrics and no a
     const { functions } = JSON.parse(report).result.find(({ url }) => url.endsWith('-program.cjs'));
     return functions
       .flatMap(({ functionName, ranges }) => (ranges[0].count > 0 ? [functionName] : []))
-      .filter((name) => /\/(?:cli\/commands|agent|server|pino|prom-client)\//.test(name));
+      .filter((name) =>
+        /\/(?:cli\/doozer\/(?:read|export|put|undo|status)|agent|server|pino|prom-client)\/(?!declare)/.test(
+          name,
+        ),
+      )
+      .map((name) => name.replace(/.*src\/|\.[jt]s$/g, ''));
   };
-  expect(await listEvaluated('get', '/a')).toEqual(['src/cli/commands/read.ts']);
+  expect(await listEvaluated('get', '/a')).toEqual(['cli/doozer/read/read']);
   const ofExport = await listEvaluated('export', '/');
-  expect(ofExport.filter((name) => !name.includes('/cli/commands/'))).toEqual([]);
+  expect(ofExport.filter((name) => !name.includes('cli/doozer/export/'))).toEqual([]);
 });
 
 test('a node saves its code when it has started', async () => {

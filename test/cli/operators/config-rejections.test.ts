@@ -1,7 +1,7 @@
 // @slow
 import { afterAll, expect, test } from 'vitest';
 import { z } from 'zod';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';

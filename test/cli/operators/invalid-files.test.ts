@@ -1,7 +1,7 @@
 // @slow
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { connect, put } from '../../../src/client/connect/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';

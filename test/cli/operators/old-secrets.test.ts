@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatOldSecret, oldSecretsOfNodes } from '../../../src/cli/operators/old-secrets.ts';
+import { formatOldSecret, oldSecretsOfNodes } from '../../../src/cli/doozer/status/old-secrets.ts';
 import type { Health } from '../../../src/client/index.ts';
 
 type OldSecrets = Health['oldSecrets'];

@@ -1,7 +1,7 @@
 // @slow
 // What the commands say while the servers of a real cluster are replaced.
 import { afterEach, expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

@@ -2,9 +2,9 @@
 // What `doozer status` says about open access, differing secrets and TLS settings, and missing replicas.
 import { afterEach, describe, expect, test } from 'vitest';
 import { tooOldAdvice } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
-import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
-import { formatOpenAccess } from '../../../src/cli/operators/open-access.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
+import { summariseCluster } from '../../../src/cli/doozer/status/cluster-status.ts';
+import { formatOpenAccess } from '../../../src/cli/doozer/status/open-access.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';

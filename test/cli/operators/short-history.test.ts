@@ -1,7 +1,7 @@
 // @slow
 import { expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { EtcdNode } from '../../server/api/etcd/support.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

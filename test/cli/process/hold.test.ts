@@ -2,8 +2,8 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { decodeUtf8 } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
-import { CliError } from '../../../src/cli/output/cli-error.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
+import { CliError } from '../../../src/cli/kit/output/cli-error.ts';
 import type { Client } from '../../../src/client/connect/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../../client/fake-server.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { startChild } from '../../../src/cli/process/child.ts';
-import { waitForRun } from '../../../src/cli/process/run-limit.ts';
+import { waitForRun } from '../../../src/cli/doozer/watch/run-limit.ts';
+import { startChild } from '../../../src/cli/kit/process/child.ts';
 import { isRunning } from '../../agent/supervisor/runs.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 
-const module = new URL('../../../src/cli/process/signals.ts', import.meta.url);
+const module = new URL('../../../src/cli/kit/process/signals.ts', import.meta.url);
 
 test.each(['SIGTERM', 'SIGHUP'])('%s ends the process if it arrives as a program exits', (name) => {
   const script = `

@@ -1,7 +1,7 @@
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 it('names --state if the user has no home directory', async () => {

@@ -3,7 +3,7 @@ import {
   handleRestartRequests,
   isRestartDenied,
   restartAll,
-} from '../../../src/cli/run/restarts.ts';
+} from '../../../src/cli/doozer/run/restarts.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, serve } from '../../client/fake-server.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { toVariables } from '../../../src/cli/run/env-from.ts';
+import { toVariables } from '../../../src/cli/doozer/run/env-from.ts';
 
 const directory = (path, files) => ({
   path,

@@ -7,7 +7,7 @@ import { readLog } from '../../../src/agent/supervisor/index.ts';
 import { OutputLog } from '../../../src/agent/supervisor/output/log.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { createTestRun, until } from '../../agent/supervisor/runs.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

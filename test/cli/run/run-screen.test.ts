@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { formatRunState, formatRunStatus, type RunStatus } from '../../../src/cli/run/screen.ts';
+import {
+  formatRunState,
+  formatRunStatus,
+  type RunStatus,
+} from '../../../src/cli/doozer/run/screen.ts';
 
 const now = new Date().toISOString();
 const record = {

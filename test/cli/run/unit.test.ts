@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { formatUnit, formatUnitSecrets, removeUnitFlag } from '../../../src/cli/run/unit.ts';
+import { formatUnit, formatUnitSecrets, removeUnitFlag } from '../../../src/cli/doozer/run/unit.ts';
 import { startProgram } from '../program.ts';
 
 const plan = {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { parsePastPoint } from '../../../src/cli/backup/restore-point.ts';
-import { CliError } from '../../../src/cli/output/cli-error.ts';
+import { CliError } from '../../../src/cli/kit/output/cli-error.ts';
+import { parsePastPoint } from '../../../src/cli/kit/times/restore-point.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();

@@ -2,7 +2,7 @@
 // An undo beside a file that is rewritten until the history drops its versions, on a real node.
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { sampleValue, tinyValueCache } from '../../server/daemon/support/disk-values.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';

@@ -2,7 +2,7 @@
 // Plans from the part of the history that omits counters.
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

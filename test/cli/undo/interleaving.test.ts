@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { put } from '../../../src/client/connect/index.ts';
 import { Requests } from '../../../src/client/transport/requests.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';

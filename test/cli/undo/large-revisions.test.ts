@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { runOfflineCommand } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
 import { Site } from '../doubts/harness.ts';

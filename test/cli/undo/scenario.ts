@@ -1,7 +1,7 @@
 // Runs random commands and undos of several clients on one machine, and predicts the result of each undo.
 import { expect } from 'vitest';
 import { formatChangeId } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 /** `authors` are the commands whose result this is. The model never compares values to find them. */

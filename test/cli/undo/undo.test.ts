@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { CliError } from '../../../src/cli/output/cli-error.ts';
+import { CliError } from '../../../src/cli/kit/output/cli-error.ts';
 import { connect, put } from '../../../src/client/connect/index.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 

@@ -1,7 +1,7 @@
 // For a random schema and a valid value, `import` and then `config` give the schema's own result.
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { readDocument } from '../../../src/cli/formats/document.ts';
+import { readDocument } from '../../../src/cli/doozer/formats/document.ts';
 import { isQuick, scale } from '../../support/scale.ts';
 import { libraries, parse } from './libraries.ts';
 

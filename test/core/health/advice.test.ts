@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { getAdvice } from '../../../src/base/index.ts';
-import { findEtcdFlag } from '../../../src/cli/doozer-etcd/flags.ts';
+import { findEtcdFlag } from '../../../src/cli/node-settings/etcd-flags.ts';
 import { evaluateCluster, evaluateNode } from '../../../src/core/health/index.ts';
 import { checkQuotas } from '../../../src/server/api/rpc/common/quota-alarms.ts';
 

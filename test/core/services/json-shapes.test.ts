@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { formatTable, parseTable } from '../../../src/agent/gateway/table-format.ts';
 import { Zone } from '../../../src/agent/gateway/zone.ts';
 import { decodeUtf8, limits, trimBlanks, utf8 } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { parseInstance, parseRoutes } from '../../../src/core/services/index.ts';
 import { authorsVersion, formatStateDigest } from '../../../src/core/tree/index.ts';
 import { encodeKeySpace } from '../../../src/core/tree/keys.ts';

@@ -1,6 +1,6 @@
 // Starts the programs of the rows: `doozer` in this process, and Node scripts in their own.
 import { spawn } from 'node:child_process';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { until } from '../../support/until.ts';
 import type { Outage } from '../table.ts';

@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { readOptions } from '../../../src/cli/arguments/command-line.ts';
-import { loadSettings } from '../../../src/cli/doozerd/load-settings.ts';
-import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
 import { createDoozerdProgram, doozerdDialect } from '../../../src/cli/doozerd/program.ts';
+import { readOptions } from '../../../src/cli/kit/arguments/command-line.ts';
+import { loadSettings } from '../../../src/cli/node-settings/load-settings.ts';
+import { daemonOptions } from '../../../src/cli/node-settings/options.ts';
 import { createAuthority } from '../../../src/io/x509/index.ts';
 import {
   nodeOptions,

@@ -2,7 +2,7 @@
 // A client on the nodes' own machine has leaked connections up to the limit.
 import { afterEach, describe, expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';

@@ -1,6 +1,6 @@
 // @slow
 import { afterEach, expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { until } from '../../support/until.ts';
 import { TestNodes } from './support/test-nodes.ts';

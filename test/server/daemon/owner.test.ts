@@ -3,7 +3,7 @@
 import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { doozer } from '../../../src/cli/doozer.ts';
+import { doozer } from '../../../src/cli/doozer/main.ts';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { findCluster } from '../../../src/server/backup/index.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
+import { daemonOptions } from '../../../src/cli/node-settings/options.ts';
 import { until } from '../../support/until.ts';
 import { read, TestNodes } from './support/test-nodes.ts';
 

@@ -5,12 +5,12 @@ import { unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { encodeText, textGenerator } from '../mutate.mjs';
 
-const { parseExportedFiles } = await load('cli/backup/exported-files');
-const { DocumentCollector } = await load('cli/formats/collector');
-const { parsers: formats } = await load('cli/formats/document');
-const { InputError } = await load('cli/formats/format');
+const { parseExportedFiles } = await load('cli/doozer/backup/exported-files');
+const { DocumentCollector } = await load('cli/doozer/formats/collector');
+const { parsers: formats } = await load('cli/doozer/formats/document');
+const { InputError } = await load('cli/doozer/formats/format');
 const { DocumentError, parseDocument } = await load('core/documents/index');
-const { parseLease, parseMetadata } = await load('cli/undo/kubernetes/objects');
+const { parseLease, parseMetadata } = await load('cli/doozer/undo/kubernetes/objects');
 
 const tokens = [...'{}[]"\'`\\:,#=&*!|>-? \t\n', '$base64', '!!binary ', '<<: ', '__', '\\u'];
 const samples = {

@@ -3,8 +3,8 @@ import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { concat, encodeText, mutateBytes, textGenerator } from '../mutate.mjs';
 
-const { quote, unquote } = await load('cli/arguments/quoted');
-const { parseTransaction } = await load('cli/arguments/txn-text');
+const { quote, unquote } = await load('base/quoted');
+const { parseTransaction } = await load('cli/doozer/txn/txn-text');
 const client = await load('client/index');
 
 const compares = [

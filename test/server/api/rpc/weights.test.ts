@@ -1,6 +1,6 @@
 // @slow
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { doozer } from '../../../../src/cli/doozer.ts';
+import { doozer } from '../../../../src/cli/doozer/main.ts';
 import { del, put } from '../../../../src/client/connect/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { read, TestNodes } from '../../daemon/support/test-nodes.ts';

@@ -7,7 +7,7 @@ import {
   readImage,
   readPods,
 } from '../../../../firedrills/containers/manifests.ts';
-import { formatServerFile, generateSecrets } from '../../../../src/cli/init/contents.ts';
+import { formatServerFile, generateSecrets } from '../../../../src/cli/doozer/init/contents.ts';
 import { pemFiles } from '../../../support/certificates.ts';
 import { findFreeAddresses } from '../../../support/free-addresses.ts';
 import { eventually } from '../../../support/until.ts';

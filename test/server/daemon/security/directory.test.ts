@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { doozer } from '../../../../src/cli/doozer.ts';
+import { doozer } from '../../../../src/cli/doozer/main.ts';
 import { makeTreePrivate } from '../../../../src/io/directories/index.ts';
 import { openStore } from '../../../../src/io/object-store/index.ts';
 import { openDisk } from '../../../../src/io/system/index.ts';

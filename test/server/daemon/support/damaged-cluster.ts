@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { doozer } from '../../../../src/cli/doozer.ts';
+import { doozer } from '../../../../src/cli/doozer/main.ts';
 import { openStore } from '../../../../src/io/object-store/index.ts';
 import { initStore } from '../../../../src/server/backup/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';

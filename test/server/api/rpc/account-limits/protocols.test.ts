@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
-import { doozer } from '../../../../../src/cli/doozer.ts';
+import { doozer } from '../../../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../../../../cli/fake-terminal.ts';
 import { eventually } from '../../../../support/until.ts';
 import { EtcdNode } from '../../etcd/support.ts';

@@ -1,0 +1,142 @@
+// `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
+import { DocumentError } from '../../../core/documents/index.ts';
+import { describeGaps, skipReasons } from '../../../core/undo/index.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { directoryPrefix } from '../files/listing.ts';
+import { readHistory } from '../history/retained-history.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { BodyStore } from '../undo/body-store.ts';
+import { rejectMassDeletion } from '../undo/checks.ts';
+import { CommandPlan } from '../undo/plan.ts';
+import { parseToRequest, type UndoRequest } from '../undo/request.ts';
+import { beginUndo } from '../undo/run.ts';
+import { parseSelection } from '../undo/selection.ts';
+import { fillPlan } from '../undo/sources.ts';
+import { checkArguments } from '../undo/unmatched-arguments.ts';
+import { type ConfigChange, makeChange } from './change.ts';
+import { toConfigChange } from './directory.ts';
+import type { ConfigContext } from './options.ts';
+import { parseBody, planDocumentUpdate, requireValid } from './stored-document.ts';
+import { type DocumentName, findTarget } from './target.ts';
+
+export async function rollBack(
+  context: ConfigContext,
+  [given = '']: readonly string[],
+): Promise<number> {
+  const target = await findTarget(context, given);
+  const { path } = target;
+  const undo = {
+    ...context,
+    options: { ...context.options, etcdPrefix: [], kubernetesNamespace: [] },
+  };
+  const selection = parseSelection(undo, [path]);
+  const to = context.options.to ?? `doozer:${(await findLastChange(context, path)) - 1}`;
+  const request = parseToRequest(context, selection, to);
+  const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
+  return makeChange(context, path, async () => {
+    const plan = new CommandPlan(await BodyStore.open(context.terminal), selection, options);
+    try {
+      const { revision } = await fillPlan(undo, request, plan);
+      await checkArguments(context, request, plan);
+      if (plan.gapsEndRevision > 0)
+        context.printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
+      const [skipped] = plan.skipped;
+      if (skipped !== undefined)
+        throw new CliError(
+          `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
+        );
+      if (context.options.to === undefined && plan.changes.length === 0)
+        throw new CliError(
+          `Error: the last write of ${path} left it as it was, so nothing was rolled back; name a version from "doozer history" with --to`,
+          status.not,
+        );
+      if (target.format === null) await checkDirectoryPlan(context, given, request, plan);
+      await beginUndo(undo, request, revision, plan);
+      const change = await (target.format === null
+        ? planDirectory(context, path, plan)
+        : planDocument(context, target, plan, revision));
+      return { ...change, isEarlierState: true };
+    } finally {
+      await plan.bodies.close();
+    }
+  });
+}
+
+/** Returns the first revision of the last command or request that changed `path`. @throws CliError */
+async function findLastChange({ connect }: CommandContext, path: string): Promise<number> {
+  const client = await connect();
+  const stored = await client.stat(path);
+  // A file knows its revision even if only the backup has its previous version.
+  if (stored?.kind === 'file') return stored.revision;
+  const history = await readHistory(client, `${path}**`, null, false, { allowsGaps: true });
+  let last: { readonly id: string | number; readonly revision: number } | null = null;
+  for await (const { isLeased, path: own, previous, revision, source } of history.changes) {
+    if (isLeased || previous?.isLeased || !`${own}/`.startsWith(directoryPrefix(path))) continue;
+    const first = source?.firstRevision ?? revision;
+    const id = typeof source?.tag === 'string' ? source.tag : first;
+    if (last === null || last.id !== id) last = { id, revision: first };
+  }
+  if (last !== null) return last.revision;
+  throw new CliError(
+    `Error: the history has no change of ${path}, so nothing was written; check the path, or name an earlier time with --to`,
+    status.not,
+  );
+}
+
+/** Unlike `undo`, a rollback asks nothing, and no program may be there to reject a mistake. @throws CliError */
+async function checkDirectoryPlan(
+  context: CommandContext,
+  given: string,
+  request: UndoRequest,
+  plan: CommandPlan,
+): Promise<void> {
+  if (given.endsWith('/') && plan.changes.some(({ current }) => current !== null))
+    throw new CliError(
+      `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was written. Name one configuration, without the slash`,
+    );
+  await rejectMassDeletion(context, request, plan);
+}
+
+async function planDocument(
+  context: ConfigContext,
+  name: DocumentName,
+  { bodies, changes }: CommandPlan,
+  revision: number,
+): Promise<ConfigChange> {
+  const { format, path } = name;
+  const fail = (problem: string): never => {
+    throw new CliError(
+      `Error: ${path} ${problem} at revision ${revision}, so nothing was written; choose another from "doozer history"`,
+      status.not,
+    );
+  };
+  if (changes.length === 0)
+    return planDocumentUpdate(context, name, (stored) => ({
+      ...requireValid(path, stored),
+      warnings: [],
+    }));
+  const past = changes.find((change) => change.path === path)?.past ?? fail('did not exist');
+  const body = await bodies.read(past.body);
+  const document = await parseBody(format, body);
+  if (document instanceof DocumentError) fail(`was invalid (${document.message})`);
+  return planDocumentUpdate(context, name, () => ({ body, document, warnings: [] }));
+}
+
+async function planDirectory(
+  context: ConfigContext,
+  directory: string,
+  plan: CommandPlan,
+): Promise<ConfigChange> {
+  const changes = [];
+  for (const { file } of plan.listSteps()) {
+    const { current, past, path } = file;
+    const previousBody = current && (await plan.bodies.read(current.body));
+    changes.push({
+      path,
+      body: past && (await plan.bodies.read(past.body)),
+      existingRevision: current?.revision ?? 0,
+      previousBody,
+    });
+  }
+  return toConfigChange(context, directory, changes);
+}

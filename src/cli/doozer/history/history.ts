@@ -1,0 +1,204 @@
+import { limits, type Revision } from '../../../base/index.ts';
+import type { Client, Event } from '../../../client/index.ts';
+import { formatOfDocument, outlineDifferences } from '../../../core/documents/index.ts';
+import { describeGaps } from '../../../core/undo/index.ts';
+import { formatTimestamp, type PastChange } from '../../../protocol/native/index.ts';
+import { checkPathArgument } from '../../kit/arguments/path-argument.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { jsonLine } from '../../kit/output/output.ts';
+import { formatAuthor, recordJson } from '../../kit/output/records.ts';
+import { formatElapsed, formatTable } from '../../kit/output/table.ts';
+import { parseTimeOption } from '../../kit/times/time-option.ts';
+import { isClusterPath } from '../files/listing.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
+import { formatDoozerCommand } from '../files/undo-advice.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
+import { describeBusyGaps } from '../undo/busy-files.ts';
+import { withLongestHistory } from '../undo/members.ts';
+import { printPastFiles } from './history-at.ts';
+import { findWrittenBodies, readOlderChanges } from './older-changes.ts';
+import { findOldestRevision, findTimeOfRevision, watchFromOldest } from './retained-history.ts';
+import { readVersionNotes, type VersionNote } from './version-notes.ts';
+
+type Context = CommandContext<HistoryOptions>;
+
+type HistoryOptions = {
+  readonly at?: string;
+  readonly by: readonly string[];
+  readonly since?: string;
+  readonly backup?: string;
+  readonly backupKey?: string;
+};
+
+/** `body` is `null` if the history no longer has the written value. */
+type ListedChange = Pick<Event, 'by' | 'kind' | 'path' | 'previous' | 'revision'> & {
+  readonly body: Uint8Array | null;
+};
+
+export const history: Action<HistoryOptions> = async (context, [given = '']) => {
+  const path = checkPathArgument(given);
+  const { at } = context.options;
+  if (at !== undefined) return printPastFiles(context, path, at);
+  const createFilter = parseFilterOptions(context);
+  const client = await context.connect();
+  const list = (source: Client) => listChanges(context, source, path, createFilter);
+  // A node that has joined recently lacks changes that `doozer undo` finds on the others.
+  const isWhole = (await client.revision()) === 0 || (await findOldestRevision(client)) === 1;
+  await (isWhole ? list(client) : withLongestHistory(context, toGlob(path), list));
+  return status.done;
+};
+
+const isGlob = (path: string): boolean => /[*?]/.test(path);
+/** The result may match more than `path`. */
+const toGlob = (path: string): string =>
+  isGlob(path) ? path : `${path.replace(/\/+$/, '').slice(0, limits.pathBytesMax - 2) || '/'}**`;
+
+async function listChanges(
+  context: Context,
+  client: Client,
+  path: string,
+  createFilter: ReturnType<typeof parseFilterOptions>,
+): Promise<void> {
+  const { isJson, printNotice, terminal } = context;
+  const to = await client.revision();
+  const range = { from: to === 0 ? 1 : await findOldestRevision(client), to };
+  const [root, glob] = [path.replace(/\/+$/, ''), toGlob(path)];
+  const matchesPath = (own: string): boolean =>
+    isGlob(path) || own === root || own.startsWith(`${root}/`);
+  // In a pipe, the author is always the last column.
+  const hasNotes =
+    (isJson || terminal.isOutputTty === true) && !isGlob(path) && formatOfDocument(root) !== null;
+  const describe = hasNotes ? await readVersionNotes(client, root) : null;
+  const format = async (change: ListedChange): Promise<Line> => {
+    const note = (await describe?.(change)) ?? null;
+    // The cluster itself deletes only files with a lease, which must not be restored.
+    const isUndoableDeletion = change.kind === 'delete' && Boolean(change.by);
+    return {
+      path: change.path,
+      isUndoableDeletion,
+      cells: isJson ? [toJsonLine(change, note)] : toRow(change, note),
+    };
+  };
+
+  // The complete part comes first, because its start moves on while the older part is read.
+  const recent: Line[] = [];
+  const matchesRecent = createFilter();
+  for await (const event of watchFromOldest(client, glob, range, hasNotes))
+    if (event.kind !== 'nop' && matchesPath(event.path) && matchesRecent(event))
+      recent.push(await format(event));
+  const matchesOlder = createFilter();
+  const isSelected = (change: PastChange): boolean =>
+    matchesPath(change.path) && matchesOlder(change);
+  const older =
+    range.from === 1
+      ? null
+      : await readOlderChanges(
+          client,
+          glob,
+          { end: range.from, includesBodies: hasNotes },
+          isSelected,
+        );
+  const bodies = await findWrittenBodies(client, glob, older?.changes ?? []);
+  const earlier: Line[] = [];
+  for (const change of older?.changes ?? []) {
+    const body = bodies.get(change.revision) ?? null;
+    earlier.push(
+      await format({
+        ...change,
+        revision: change.revision as Revision,
+        body,
+        previous: change.previous?.body ?? null,
+      }),
+    );
+  }
+
+  const lines = [...earlier, ...recent];
+  if (isJson) for (const { cells } of lines) await terminal.write(cells.join(''));
+  else await context.print(formatTable(lines.map(({ cells }) => cells)), null);
+  if (lines.length === 0) {
+    printNotice(`doozer: no matching changes to ${path} in the retained history`);
+    await warnIfEtcdKey(context, path);
+  }
+  const lastLines = new Map(lines.map((line) => [line.path, line]));
+  if ([...lastLines.values()].some((line) => line.isUndoableDeletion) && !isClusterPath(path))
+    printNotice(
+      `doozer: to list the deletions that can be undone, run: ${formatDoozerCommand(context, 'undo', path)}`,
+    );
+  if (range.from === 1) return;
+  const when = formatSince(await findTimeOfRevision(client, range.from, to));
+  if (older === null)
+    return printNotice(`doozer: the retained history starts at revision ${range.from}${when}`);
+  printNotice(
+    `doozer: the retained history starts at revision ${older.after + 1}, and is complete from revision ${range.from}${when}`,
+  );
+  printNotice(`doozer: ${describeGaps(range.from - 1)}`);
+  const gaps = older.busyGaps.filter((gap) => matchesPath(gap.path));
+  if (gaps.length > 0) printNotice(`doozer: ${describeBusyGaps(gaps)}`);
+}
+
+type Line = {
+  readonly path: string;
+  readonly isUndoableDeletion: boolean;
+  readonly cells: string[];
+};
+
+const formatSince = (ms: number | null): string =>
+  ms === null ? '' : `: ${formatElapsed(Date.now() - ms)} ago, at ${formatTimestamp(ms)}`;
+
+/** Reads --by and --since. The result creates a filter for one series of changes, oldest first. */
+function parseFilterOptions({
+  options,
+  printNotice,
+}: Context): () => (event: Pick<Event, 'by'>) => boolean {
+  const { by: names, since } = options;
+  const sinceMs = since === undefined ? 0 : parseSince(since, printNotice);
+  return () => {
+    // The cluster's own changes have no timestamp, so they count as being as recent as the change
+    // before them.
+    let isRecent = since === undefined;
+    return ({ by }) => {
+      isRecent ||= (by?.time ?? 0) >= sinceMs;
+      return (
+        isRecent &&
+        (names.length === 0 ||
+          names.some((candidate) => candidate === by?.name || candidate === by?.address))
+      );
+    };
+  };
+}
+
+const parseSince = (text: string, printNotice: (line: string) => void): number =>
+  parseTimeOption(text, {
+    flag: '--since',
+    expected: 'a valid time',
+    report: (line) => printNotice(`doozer: ${line}`),
+    createError: (reason) => new CliError(`Error: ${reason}`),
+  });
+
+const formatNote = ({ differences, message }: VersionNote): string =>
+  [differences && outlineDifferences(differences), message && JSON.stringify(message)]
+    .filter(Boolean)
+    .join(' ');
+
+const toNoteFields = ({ differences, message }: VersionNote) => ({
+  settings: differences?.map(({ setting }) => setting) ?? null,
+  message: message || null,
+});
+
+const toJsonLine = (change: ListedChange, note: VersionNote | null): string =>
+  jsonLine({ ...recordJson(change), ...(note && toNoteFields(note)) });
+
+function toRow(
+  { body, by, kind, path, revision }: ListedChange,
+  note: VersionNote | null,
+): string[] {
+  const size = body === null ? '' : `, ${body.length} bytes`;
+  return [
+    by ? formatTimestamp(by.time) : '-',
+    String(revision),
+    kind === 'set' ? `written${size}` : 'deleted',
+    path,
+    formatAuthor(by),
+    ...(note === null ? [] : [formatNote(note)]),
+  ];
+}

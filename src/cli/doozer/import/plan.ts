@@ -1,0 +1,129 @@
+import type { Client } from '../../../client/index.ts';
+import { ancestorPaths, findBlockingFiles, type Path } from '../../../core/paths/index.ts';
+import type { Insistence } from '../../kit/doubts/insistence.ts';
+import { CliError } from '../../kit/output/cli-error.ts';
+import { formatNames } from '../../kit/output/name-list.ts';
+import { directoryPrefix, obstacleError, walkPrefixResuming } from '../files/listing.ts';
+import { checkMemory, setChecked } from '../files/memory-check.ts';
+import type { FileChangeStep } from '../files/steps.ts';
+import type { DocumentContents } from '../formats/collector.ts';
+
+export type ImportChange = {
+  readonly path: string;
+  /** `null` for a deletion. */
+  readonly body: Uint8Array | null;
+  /** The revision of the existing file, or 0. */
+  readonly existingRevision: number;
+  /** The existing body, which is retained only for a dry run. */
+  readonly previousBody: Uint8Array | null;
+};
+
+export const describeChange = ({
+  body,
+  existingRevision,
+}: ImportChange): 'added' | 'changed' | 'deleted' =>
+  body === null ? 'deleted' : existingRevision === 0 ? 'added' : 'changed';
+
+export const toStep = ({ body, path, existingRevision }: ImportChange): FileChangeStep =>
+  body === null
+    ? { remove: { path, revision: existingRevision } }
+    : { write: { path, body, revision: existingRevision } };
+
+type ImportPlan = {
+  /** In the order in which to apply them. */
+  readonly changes: readonly ImportChange[];
+  readonly deletedPaths: readonly string[];
+};
+
+type ImportOptions = {
+  readonly isDryRun: boolean;
+  /** Which files that the input lacks are deleted: all, none, or the `surplus` ones inside the input's lists. */
+  readonly deletes: 'all' | 'none' | 'surplus';
+};
+
+/**
+ * A directory does not record whether a file inside a list is a former item or other data, so each deletion there
+ * needs an option. `toKeep` is the advice for deleting nothing.
+ *
+ * @throws CliError
+ */
+export function requireListDeletionsAllowed(
+  { lifts, optionFor }: Insistence,
+  { lengthByListPath }: DocumentContents,
+  deletedPaths: readonly string[],
+  toKeep: string,
+): void {
+  const isBeyondList = (path: string): boolean =>
+    ancestorPaths(path as Path).some((list) => {
+      const [name = ''] = path.slice(directoryPrefix(list).length).split('/', 1);
+      return (
+        /^(0|[1-9]\d*)$/.test(name) && Number(name) >= (lengthByListPath.get(list) ?? Infinity)
+      );
+    });
+  const byDoubt = Map.groupBy(deletedPaths, (path) =>
+    isBeyondList(path) ? 'surplus-files' : 'item-fields',
+  );
+  for (const doubt of ['surplus-files', 'item-fields'] as const) {
+    const paths = byDoubt.get(doubt);
+    if (paths === undefined || lifts(doubt)) continue;
+    throw new CliError(
+      `Error: a list in the input omits ${formatNames(paths)}, and a directory does not record whether they are part of the list or other data; nothing was written. To delete them, add ${optionFor(doubt)}; ${toKeep}`,
+    );
+  }
+}
+
+/** The heap that applying a planned change takes, as measured on Node 26. */
+const bytesPerChange = 130;
+
+export async function planImport(
+  client: Client,
+  directory: string,
+  input: DocumentContents,
+  { deletes, isDryRun }: ImportOptions,
+): Promise<ImportPlan> {
+  if ((await client.stat(directory))?.kind === 'file')
+    throw obstacleError(directory, 'delete it or import elsewhere');
+  const { files, lengthByListPath } = input;
+  const writes = new Map<string, ImportChange>();
+  for (const [path, body] of files) {
+    const change = { path, body, existingRevision: 0, previousBody: null };
+    setChecked(writes, path, change);
+  }
+  const others = new Set<string>();
+  const deletions = new Map<string, ImportChange>();
+  const isInList = (path: string): boolean =>
+    ancestorPaths(path as Path).some((above) => lengthByListPath.has(above));
+  for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
+    checkMemory();
+    const { body: stored, lease, path, revision: existingRevision } = file;
+    const body = files.get(path) ?? null;
+    const change = {
+      path,
+      body,
+      existingRevision,
+      previousBody: isDryRun ? stored : null,
+    };
+    if (body === null) {
+      others.add(path);
+      if (lease === 0 && (deletes === 'all' || (deletes === 'surplus' && isInList(path))))
+        deletions.set(path, change);
+    } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
+    else writes.set(path, change);
+  }
+  checkMemory((writes.size + deletions.size) * bytesPerChange);
+  const obstacles = findBlockingFiles(others, new Set(writes.keys()));
+  for (const path of obstacles) {
+    if (!deletions.has(path))
+      throw obstacleError(
+        path,
+        deletes === 'all' ? 'it has a lease, so delete it first' : 'delete it first',
+      );
+  }
+  // Other deletions come last, so that an import that stops halfway has removed as little as possible.
+  const deleted = (isFirst: boolean) =>
+    [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
+  return {
+    changes: [...deleted(true), ...writes.values(), ...deleted(false)],
+    deletedPaths: [...deletions.keys()],
+  };
+}

@@ -1,0 +1,43 @@
+import type { CheckOptions } from '../register/check-options.ts';
+import type { CommandContext } from '../subcommand.ts';
+
+export type RunOptions = CheckOptions & {
+  readonly length?: number;
+  readonly grace?: number;
+  readonly backupKey?: string;
+  readonly start?: string;
+  readonly watchdog?: string;
+  readonly advertise?: string;
+  readonly id?: string;
+  readonly tag: readonly string[];
+  readonly port: readonly string[];
+  readonly meta: readonly string[];
+  readonly local?: boolean;
+  readonly one?: boolean;
+  readonly stop?: boolean;
+  readonly restart?: boolean;
+  readonly logs?: boolean;
+  readonly follow?: boolean;
+  readonly signal?: string;
+  readonly forget?: boolean;
+  readonly force?: boolean;
+  readonly env: readonly string[];
+  readonly envFrom: readonly string[];
+  readonly envAllow: readonly string[];
+  readonly unit?: boolean;
+  readonly unitSecrets?: boolean;
+  readonly stopSignal?: string;
+  readonly drain?: string;
+  readonly stopTime?: string;
+  readonly keep: readonly string[];
+  readonly from: readonly string[];
+  readonly exclude: readonly string[];
+  readonly choose?: string;
+  readonly unsavedWait?: string;
+  readonly beforeSave?: string;
+  readonly save?: string;
+  readonly load?: string;
+  readonly state?: string;
+};
+
+export type RunContext = CommandContext<RunOptions>;

@@ -1,0 +1,89 @@
+// Reports what an undo has left as it was, and how to restore that anyway.
+import { formatPaths } from '../../../core/undo/index.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { formatFileCount } from '../files/listing.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { UndoCommands } from './commands.ts';
+import type { CommandPlan } from './plan.ts';
+
+const listPaths = (files: readonly { readonly path: string }[]): string[] =>
+  files.map(({ path }) => path);
+
+/** Returns the exit status. `conflicts` are the files that could not be written. */
+export function reportOutcome(
+  { printNotice }: CommandContext,
+  commands: UndoCommands,
+  plan: CommandPlan,
+  conflicts: readonly string[],
+): number {
+  const changedCount = plan.changes.length - conflicts.length;
+  const left = [...conflicts, ...listLeftPaths(plan)];
+  // An undo never covers locks and the records of `doozer run`, which change on every ordinary day.
+  const exemptCount = plan.listSkipped('leased').length + plan.listSkipped('supervisor').length;
+  const isComplete = left.length === exemptCount;
+  const changed = `undone: ${formatFileCount(changedCount)} changed`;
+  const [some, none] = isComplete
+    ? [changed, 'nothing to undo']
+    : [`partly ${changed}`, 'no file changed'];
+  const skipped =
+    left.length === 0 ? '' : `; ${formatFileCount(left.length)} skipped: ${formatPaths(left)}`;
+  printNotice(`doozer: ${changedCount > 0 ? some : none}${skipped}`);
+  for (const advice of listAdvice(commands, plan, conflicts)) printNotice(`doozer: ${advice}`);
+  return isComplete ? status.done : status.not;
+}
+
+/** A file that did not exist in the requested state is not missing from it. */
+const listLeftPaths = ({ skipped }: CommandPlan): string[] =>
+  skipped.filter(({ reason }) => reason !== 'createdLater').map(({ file }) => file.path);
+
+function listAdvice(
+  commands: UndoCommands,
+  plan: CommandPlan,
+  conflicts: readonly string[],
+): string[] {
+  const changed = [...conflicts, ...listPaths(plan.listSkipped('changedLater'))];
+  const records = listPaths(plan.listSkipped('supervisor'));
+  return [
+    plan.listSkipped('leased').length > 0 &&
+      'an undo never restores or deletes a file with a lease, because it may be a lock',
+    plan.listSkipped('historyGap').length > 0 &&
+      'only a backup has the earlier values of counters; name one with --backup',
+    plan.listSkipped('busyFile').length > 0 &&
+      'only a backup has the dropped versions of busy files; name one with --backup, and use --to',
+    records.length > 0 &&
+      `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
+    conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
+    changed.length > 0 &&
+      `to undo the change to ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,
+  ].filter((advice) => advice !== false);
+}
+
+/**
+ * A plan without changes is a success only if some files already are as the user wants them.
+ *
+ * @throws CliError with advice, if the plan skips all that the user asked for.
+ */
+export function checkEmptyPlan(commands: UndoCommands, plan: CommandPlan): void {
+  checkNoneBlockedByLease(plan);
+  const fail = (reason: string): never => {
+    const advice = listAdvice(commands, plan, []).join('; ');
+    throw new CliError(`Error: nothing was undone, because ${reason}; ${advice}`, status.not);
+  };
+  if (plan.listSkipped('historyGap').length > 0) fail('the history no longer has these counters');
+  if (plan.listSkipped('busyFile').length > 0)
+    fail('the history has dropped versions of these files');
+  if (plan.unchangedCount > 0) return;
+  if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
+  if (plan.options.isOneChange && plan.skipped.length > 0) fail('all of its files were skipped');
+}
+
+/** @throws CliError if a permanent file could not return. */
+export function checkNoneBlockedByLease(plan: CommandPlan): void {
+  const blocked = plan.listSkipped('leased').filter(({ past }) => past?.isLeased === false);
+  if (blocked.length === 0) return;
+  throw new CliError(
+    `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease; unless that is a lock in use, delete it and undo with --allow later-writes`,
+    status.mismatch,
+    { effect: plan.changes.length === 0 ? 'none' : 'unknown' },
+  );
+}

@@ -1,0 +1,203 @@
+// `doozer undo`: selects the files, plans their changes, asks, and writes.
+
+import { formatChangeReference, isChangeId, must, undoActions } from '../../../base/index.ts';
+import { describeGaps } from '../../../core/undo/index.ts';
+import { askYesOrNo } from '../../kit/ask.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../../kit/output/errors.ts';
+import { beginChange } from '../begin-change.ts';
+import { checkWithPrograms } from '../config/write-check.ts';
+import { formatFileCount } from '../files/listing.ts';
+import { applySteps } from '../files/steps.ts';
+import { formatDoozerCommand } from '../files/undo-advice.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { BodyStore } from './body-store.ts';
+import { checkPlan } from './checks.ts';
+import { UndoCommands } from './commands.ts';
+import { checkKubernetesPlan } from './kubernetes/check.ts';
+import { verifyKubernetesObjects } from './kubernetes/verify.ts';
+import { findLastCommand } from './last-command.ts';
+import { listChanges } from './list.ts';
+import { withLongestHistory } from './members.ts';
+import type { UndoContext } from './options.ts';
+import { CommandPlan } from './plan.ts';
+import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
+import { checkEmptyPlan, checkNoneBlockedByLease, reportOutcome } from './remainder.ts';
+import { parseChange, parseUndoRequest, rejectChangeId, type UndoRequest } from './request.ts';
+import { parseSelection } from './selection.ts';
+import { fillPlan, type PlanOrigin } from './sources.ts';
+import { checkArguments } from './unmatched-arguments.ts';
+
+export async function runUndo(context: UndoContext, paths: readonly string[]): Promise<number> {
+  const { options, printNotice, terminal } = context;
+  for (const path of paths) rejectChangeId(path);
+  const selection = parseSelection(context, needsNoPath(context, paths) ? ['/'] : paths);
+  const request = await parseUndoRequest(context, selection, () =>
+    findLastCommand(context, selection),
+  );
+  if (request === null) {
+    await withLongestHistory(context, selection.enclosingGlob, (source) =>
+      listChanges(context, source, selection),
+    );
+    return status.done;
+  }
+  const plan = new CommandPlan(await BodyStore.open(terminal), selection, {
+    isOneChange: request.change !== null,
+    isOnlyDeleted: options.deleted === true,
+    isForced: context.lifts('later-writes'),
+  });
+  try {
+    const { revision, source } = await fillPlan(context, request, plan);
+    await checkArguments(context, request, plan);
+    await printPlan(context, plan, options.dryRun === true);
+    printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
+    if (plan.gapsEndRevision > 0)
+      printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
+    adviseOnLaterFiles(context, request, source, plan);
+    const commands = new UndoCommands(context, request, revision);
+    if (plan.changes.length > 0) await checkPlan(context, request, plan, commands);
+    await checkWithPrograms(
+      context,
+      plan.changes,
+      ({ past }) => past && plan.bodies.read(past.body),
+      { isPatient: true },
+    );
+    await checkKubernetesPlan(context, plan, revision);
+    if (options.dryRun) {
+      printNotice('doozer: dry run, so nothing was written');
+      return status.done;
+    }
+    if (plan.changes.length === 0) {
+      checkEmptyPlan(commands, plan);
+      if (plan.notDeletedCount > 0 && plan.unchangedCount === 0)
+        printNotice(
+          `doozer: warning: --deleted ignores ${formatFileCount(plan.notDeletedCount)} that changed in other ways; omit it to undo that`,
+        );
+      if (await confirmRewrites(context, plan)) {
+        await beginUndo(context, request, revision, plan);
+        await applyRewrites(context, commands, plan);
+      }
+      return reportOutcome(context, commands, plan, []);
+    }
+    await confirm(context, plan);
+    await beginUndo(context, request, revision, plan);
+    const conflicts = await applyPlan(context, commands, plan);
+    await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
+    const exitStatus = reportOutcome(context, commands, plan, conflicts);
+    await verifyKubernetesObjects(context, plan, revision);
+    checkNoneBlockedByLease(plan);
+    return exitStatus;
+  } finally {
+    await plan.bodies.close();
+  }
+}
+
+/** An id and --last select their files by themselves. */
+const needsNoPath = (context: UndoContext, paths: readonly string[]): boolean =>
+  paths.length === 0 &&
+  context.options.etcdPrefix.length === 0 &&
+  context.options.kubernetesNamespace.length === 0 &&
+  (context.options.last || parseChange(context)?.kind === 'id');
+
+/** --to does not restore a file that was created after the target, which the user may not expect. */
+function adviseOnLaterFiles(
+  context: UndoContext,
+  { change, selection }: UndoRequest,
+  source: PlanOrigin['source'],
+  plan: CommandPlan,
+): void {
+  if (change !== null) return;
+  const list = formatDoozerCommand(context, 'undo', ...selection.words);
+  const count =
+    plan.listSkipped('createdLater').length +
+    (plan.changes.length === 0 ? plan.createdAndDeletedCount : 0);
+  if (count > 0)
+    context.printNotice(
+      `doozer: warning: this does not restore ${formatFileCount(count)} that did not exist yet; give a later state, or choose the deletion from: ${list}`,
+    );
+  else if (source === 'backup' && context.options.deleted)
+    context.printNotice(
+      'doozer: warning: this does not restore files that were created after that state; for those, give a later one',
+    );
+}
+
+async function confirm({ lifts, terminal }: UndoContext, { changes }: CommandPlan): Promise<void> {
+  if (lifts('undo-plan')) return;
+  if (terminal.prompt === undefined)
+    throw new CliError(
+      'Error: there is no terminal to confirm the undo; nothing was changed; add --yes',
+    );
+  if (!(await askYesOrNo(terminal.prompt, `Change ${formatFileCount(changes.length)}?`)))
+    throw new CliError('doozer: nothing was changed');
+}
+
+/** These writes change no value, so a script without --yes succeeds without them. */
+async function confirmRewrites(
+  { lifts, terminal }: UndoContext,
+  { rewrites }: CommandPlan,
+): Promise<boolean> {
+  if (rewrites.length === 0) return false;
+  const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone?`;
+  return lifts('undo-plan') || (await askYesOrNo(terminal.prompt, question));
+}
+
+/** @param revision  the state that the plan returns to. */
+export async function beginUndo(
+  { connect, options, purpose }: UndoContext,
+  { change }: UndoRequest,
+  revision: number,
+  { forcedCount, undoneSenders }: CommandPlan,
+): Promise<void> {
+  const client = await connect();
+  const [sender, other] = undoneSenders;
+  const only = other === undefined ? sender : undefined;
+  const action = options.last ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
+  const undoes =
+    only !== undefined && isChangeId(only)
+      ? only
+      : formatChangeReference(
+          change ?? {
+            kind: 'range',
+            first: revision + 1,
+            last: Math.max(revision + 1, await client.revision()),
+          },
+        );
+  beginChange(client, { ...purpose, action: undoActions[action], undoes });
+}
+
+/** Returns the paths that could not be written. */
+async function applyPlan(
+  context: CommandContext,
+  commands: UndoCommands,
+  plan: CommandPlan,
+): Promise<string[]> {
+  const { isJson, printNotice, terminal } = context;
+  const client = await context.connect();
+  const id = must(client.admin.getChangeId(), 'a connected command has a change id');
+  const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
+  printNotice(`doozer: to undo this, run: ${commands.formatReversal(paths, id)}`);
+  const conflicts: string[] = [];
+  await applySteps(context, plan.readSteps(), {
+    name: 'the undo',
+    resumeAdvice: `run: ${commands.formatRepeated()}`,
+    stepCount: plan.changes.length,
+    onConflict: (path, isDependent) => {
+      conflicts.push(path);
+      return terminal.write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson));
+    },
+  });
+  return conflicts;
+}
+
+async function applyRewrites(
+  context: CommandContext,
+  commands: UndoCommands,
+  plan: CommandPlan,
+): Promise<void> {
+  const steps = plan.readSteps(plan.rewrites.map((file) => ({ file, dependsOn: undefined })));
+  await applySteps({ ...context, printNotice: () => undefined }, steps, {
+    name: 'the undo',
+    resumeAdvice: `run: ${commands.formatRepeated()}`,
+    onConflict: async () => undefined,
+  });
+}
