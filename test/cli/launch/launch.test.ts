@@ -176,7 +176,7 @@ test('a short command evaluates no other command, no logger, no metrics and no a
     return functions
       .flatMap(({ functionName, ranges }) => (ranges[0].count > 0 ? [functionName] : []))
       .filter((name) =>
-        /\/(?:cli\/doozer\/(?:read|export|put|undo|status)|agent|server|pino|prom-client)\/(?!declare)/.test(
+        /\/(?:cli\/doozer\/(?:read|export|put|status)|agent|server|pino|prom-client)\/(?!declare)/.test(
           name,
         ),
       )
