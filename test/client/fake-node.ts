@@ -356,7 +356,7 @@ export class FakeSession {
       scope: null,
       cursors: new CursorCache(1),
       getViewAgeMs: () => ageMs,
-      node: { estimateClusterTime: () => this.state.clusterTime },
+      node: { estimateClusterTime: () => cluster.state.clusterTime },
       ...page,
     };
     const outcome = finish(scanNativeRead(request, read));
