@@ -58,7 +58,7 @@ export function DetailsPane(props: DetailsProps) {
   );
 }
 
-function renderDetails({ model, form, setForm, page }: DetailsProps) {
+function renderDetails({ model, nowMs, form, setForm, page }: DetailsProps) {
   const { card, now, welcome } = model;
   if (card === null) return <p class="dim">loading</p>;
   const { path, file } = card;
@@ -66,7 +66,7 @@ function renderDetails({ model, form, setForm, page }: DetailsProps) {
     <>
       {file === null
         ? renderDirectory(model, path, page)
-        : renderFile(path, file, form, setForm, page)}
+        : renderFile(path, file, nowMs - model.cardAtMs, form, setForm, page)}
       {isPath(path) && (
         <History
           key={`${welcome?.cluster}${path}`}
@@ -115,6 +115,7 @@ function renderDirectory(model: Model, path: string, page: Page) {
 function renderFile(
   path: string,
   file: File,
+  ageMs: number,
   form: BodyFormat | null,
   setForm: (form: BodyFormat) => void,
   page: Page,
@@ -122,7 +123,9 @@ function renderFile(
   return (
     <>
       <FileActions path={path} file={file} isText={formatBody(file).text !== null} page={page} />
-      {file.etcd === null ? renderMetadata(file) : renderEtcdMetadata(file, file.etcd)}
+      {file.etcd === null
+        ? renderMetadata(file, ageMs)
+        : renderEtcdMetadata(file, file.etcd, ageMs)}
       {renderPrograms(path, file.changed)}
       <Body key={path} path={path} file={file} form={form} setForm={setForm} />
     </>
@@ -145,25 +148,31 @@ function describeLease({ lease, hasForeignLease }: File): string {
 const renderAuthor = (by: File['by']): [string, string] | false =>
   by !== null && ['written by', `${by.client}, ${formatTime(new Date(by.timeMs))}`];
 
-const renderMetadata = (file: File) =>
+const renderExpiry = (leftMs: number | undefined, ageMs: number): [string, string] | null =>
+  leftMs === undefined
+    ? null
+    : ['expires', leftMs > ageMs ? `in ${formatDuration(leftMs - ageMs)}` : 'now'];
+
+const renderMetadata = (file: File, ageMs: number) =>
   renderFacts([
     ['revision', formatNumber(file.changed)],
     renderAuthor(file.by),
     ['created at revision', formatNumber(file.created)],
     ['size', formatByteSize(file.bytes)],
-    ['lease', describeLease(file)],
+    renderExpiry(file.leftMs, ageMs) ?? ['lease', describeLease(file)],
   ]);
 
 const renderEtcdMetadata = (
-  { by, bytes, lease }: File,
+  { by, bytes, lease, leftMs }: File,
   { modRevision, createRevision, version, leaseHex }: EtcdFacts,
+  ageMs: number,
 ) =>
   renderFacts([
     ['mod revision', formatNumber(modRevision)],
     ['create revision', formatNumber(createRevision)],
     ['version', formatNumber(version)],
     ['size', formatByteSize(bytes)],
-    [
+    renderExpiry(leftMs, ageMs) ?? [
       'lease',
       leaseHex === null
         ? 'none'

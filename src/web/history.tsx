@@ -1,5 +1,5 @@
 import { Component, createRef, type TargetedEvent } from 'preact';
-import { errorMessage, limits } from '../base/index.ts';
+import { errorMessage, expiryAuthorName, limits } from '../base/index.ts';
 import { locateEntry } from '../core/locks/index.ts';
 import type {
   BulkChange,
@@ -38,14 +38,20 @@ function formatRelativePath(path: string, selected: string): string {
   );
 }
 
+const isExpired = (by: HistoryEntry['by']): boolean => by?.name === expiryAuthorName;
+
 function renderAuthor(by: HistoryEntry['by']) {
   if (by === null) return <span class="author dim">the cluster, or not recorded</span>;
   const time = new Date(by.timeMs);
   return (
     <>
-      <span class="author">
-        {by.name || 'anonymous'} <span class="dim">{by.address}</span>
-      </span>
+      {isExpired(by) ? (
+        <span class="author dim">the cluster</span>
+      ) : (
+        <span class="author">
+          {by.name || 'anonymous'} <span class="dim">{by.address}</span>
+        </span>
+      )}
       <time class="dim" dateTime={time.toISOString()} title={time.toISOString()}>
         {formatTime(time)}
       </time>
@@ -55,8 +61,8 @@ function renderAuthor(by: HistoryEntry['by']) {
 
 const renderGapNotice = (revision: number) => (
   <li key="gaps" class="gaps dim">
-    Up to revision {formatNumber(revision)}, the history omits counters, files with a lease, and
-    most versions of busy files.
+    Up to revision {formatNumber(revision)}, the history omits counters, files with a lease or TTL,
+    and most versions of busy files.
   </li>
 );
 
@@ -122,7 +128,7 @@ class Change extends Component<ChangeProps, ChangeState> {
               <span class="sr">revision </span>
               {formatNumber(revision)}
             </span>
-            <span class={`kind ${kind}`}>{kind}</span>
+            <span class={`kind ${kind}`}>{isExpired(by) ? 'expired' : kind}</span>
             {renderAuthor(by)}
             {(this.props.isRecent || bodies !== null) && (
               <ChangedSettings path={path} read={() => bodies ?? readChange(revision)} />

@@ -77,6 +77,8 @@ export class Model {
   selected = '/';
   card: FileCard | null = null;
   cardLitUntilMs = 0;
+  /** When `card` arrived. */
+  cardAtMs = 0;
   cluster: ClusterFacts | null = null;
   alarmCount = 0;
   /** Recently removed members. */
@@ -305,6 +307,7 @@ export class Model {
     if (card.path !== this.selected) return;
     const before = this.card;
     this.card = card;
+    this.cardAtMs = nowMs;
     if (before === null || before.path !== card.path) return;
     if (before.file?.changed === card.file?.changed) return;
     this.cardLitUntilMs = nowMs + highlightMs;

@@ -309,6 +309,40 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect([await readAll('/old'), await readAll('/new')]).toEqual([before, {}]);
   });
 
+  test('shows the remaining time of a file, and keeps its expiry through an edit and two renames', async () => {
+    await site.client.set('/brief/a', 'x', { ttl: '7d' });
+    const { lease } = await site.client.get('/brief/a');
+    await pressAt('/brief/a', 'Edit');
+    await waitFor('#editor:focus');
+    await page.keyboard.type('y');
+    await page.keyboard.press('Control+Enter');
+    await page.click('dialog:has-text("keeps its expiry") .confirm');
+    await waitForNotice('Saved /brief/a');
+    await waitFor('#selected :text-matches("^in (6d23h|7d0h)$")');
+    expect(await page.textContent('#selected')).not.toMatch(/lease|1,000,000/);
+    await pressAt('/brief/a', 'Rename');
+    await submitPath('/brief/b');
+    await pressAt('/brief', 'Rename');
+    await submitPath('/short/');
+    const file = await site.client.get('/short/b');
+    expect([file.body.length, file.lease]).toEqual([2, lease]);
+  });
+
+  test('lists an expiry with its time, and asks before it makes a file permanent', async () => {
+    await site.client.set('/expired', 'x', { ttl: '1s' });
+    await navigate(page, '/expired/');
+    await page.click('.history li:has(.kind:text-is("expired")):has(time) button');
+    await waitFor('dialog:has-text("it will never expire")');
+    await page.keyboard.press('Escape');
+
+    await set('/was-permanent', 'x');
+    await site.client.set('/was-permanent', 'x', { ttl: '7d' });
+    await pressAt('/was-permanent', 'Revert');
+    await page.click('dialog:has-text("it will no longer expire") .confirm');
+    await waitForNotice('Reverted /was-permanent');
+    expect((await site.client.get('/was-permanent')).lease).toBe(0);
+  });
+
   test('exports a directory without its leased files', async () => {
     await set('/out/__proto__/text', '\ufeffa\r\n');
     await set('/out/binary', new Uint8Array([0, 255]));

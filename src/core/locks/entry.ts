@@ -1,3 +1,4 @@
+import { isExpiry } from '../../base/index.ts';
 import { isInEtcd, type Path, path as toPath } from '../paths/index.ts';
 import { shareDirectoryName, workersDirectoryName } from './share.ts';
 
@@ -30,7 +31,12 @@ export type EntryPlacement = {
 
 /** The ids that a cluster generates are longer than most names that happen to be hexadecimal. */
 const generatedLeaseName = /^[0-9a-f]{12,16}=$/;
+const queueEntryName = /^[0-9]{16}$/;
 const shareQueue = new RegExp(`^(.*)/\\${shareDirectoryName}/(${workersDirectoryName}|\\d+)$`);
+
+/** Returns the `isLeased` of a file. A TTL can hold a single-file lock, but no client queues with one. */
+export const isLeasedForLocks = (path: string, lease: number): boolean =>
+  lease !== 0 && !(isExpiry(lease) && queueEntryName.test(path.slice(path.lastIndexOf('/') + 1)));
 
 /** Returns the file's place in a lock, or `null` if it is an ordinary file. */
 export function locateEntry(file: EntryFile): EntryPlacement | null {
@@ -47,7 +53,7 @@ export function locateEntry(file: EntryFile): EntryPlacement | null {
     return isLeased && isEntry ? { ...plain, lock: directory, kind: 'etcd', token: created } : null;
   }
   // Clients wait for every file with such a name, whether or not it has a lease.
-  if (!/^[0-9]{16}$/.test(name)) {
+  if (!queueEntryName.test(name)) {
     const isLock = isLeased && path.startsWith(`${locksDirectory}/`);
     return isLock ? { ...plain, lock: path, kind: 'http', token: changed } : null;
   }

@@ -4,6 +4,7 @@
 export {
   type EntryFile,
   type EntryPlacement,
+  isLeasedForLocks,
   type LockKind,
   listQueueGlobs,
   locateEntry,

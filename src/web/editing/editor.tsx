@@ -1,5 +1,5 @@
 import { Component, createRef } from 'preact';
-import { errorMessage, formatByteSize, limits } from '../../base/index.ts';
+import { errorMessage, formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
@@ -159,7 +159,13 @@ export class Editor extends Component<EditorProps, EditorState> {
             </p>
           )}
           <Diff path={path} before={base.bytes} after={bytes} startsRevealed />
-          {base.lease !== 0 && <p class="dim">The file stays attached to its lease.</p>}
+          {base.lease !== 0 && (
+            <p class="dim">
+              {isExpiry(base.lease)
+                ? 'The file keeps its expiry.'
+                : 'The file stays attached to its lease.'}
+            </p>
+          )}
         </>
       ),
       action: overwrites ? 'Overwrite' : isDoubtful ? 'Save anyway' : 'Save',

@@ -26,7 +26,7 @@ export async function exportDirectory(directory: string): Promise<void> {
         <p>
           This saves {formatCount(files.length, 'file')} as of revision {formatNumber(revision)}
           {all.length > files.length &&
-            `, and omits ${formatCount(all.length - files.length, 'file')} with a lease`}
+            `, and omits ${formatCount(all.length - files.length, 'file')} with a lease or TTL`}
           . To write them back, run:
         </p>
         <pre class="body">

@@ -1,5 +1,5 @@
 // The buttons of the selected file or directory, and their dialogs.
-import { formatByteSize, limits } from '../../base/index.ts';
+import { formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
@@ -158,6 +158,7 @@ async function create(directory: string, isEtcdKey: boolean, { go }: Page): Prom
 }
 
 function describeDeletion(path: string, { bytes, lease }: Version & { bytes: Uint8Array }) {
+  if (isExpiry(lease)) return 'The file has a TTL, which it would lose if you restored it.';
   if (lease !== 0) return 'The file is attached to a lease, so a running program may depend on it.';
   // The size of a guarded write includes the path twice.
   return bytes.length + 2 * path.length > limits.transactionBytesMax
@@ -203,8 +204,8 @@ async function removeDirectory(path: string): Promise<void> {
         </ul>
         {leased.count > 0 && (
           <p class="message">
-            Undo will not restore {formatCount(leased.count, 'file')} with a lease, on which a
-            running program may depend: {leased.paths.map(formatPath).join(', ')}
+            Undo will not restore {formatCount(leased.count, 'file')} with a lease or TTL, on which
+            a running program may depend: {leased.paths.map(formatPath).join(', ')}
             {leased.count > leased.paths.length && ' and more'}.
           </p>
         )}

@@ -1,5 +1,11 @@
 // Each file is created and deleted in one transaction, so it always has exactly one of its two names.
-import { changeNonceLimit, formatByteSize, formatChangeId, limits } from '../../base/index.ts';
+import {
+  changeNonceLimit,
+  formatByteSize,
+  formatChangeId,
+  isExpiry,
+  limits,
+} from '../../base/index.ts';
 import type { EncodedFile } from '../../server/api/web/page-types/index.ts';
 import { beginChange, type Change, RequestError, toBinaryString, transact } from '../api.ts';
 import { formatEtcdKey, formatPath } from '../etcd-keys.ts';
@@ -79,9 +85,9 @@ class Move {
 
   async #write(files: readonly EncodedFile[]): Promise<void> {
     const compares = files.map(({ path, revision }) => ({ compare: 'changed', path, revision }));
-    const ifTrue = files.flatMap(({ path, bodyBase64 }) => [
+    const ifTrue = files.flatMap(({ path, bodyBase64, expiry = 0 }) => [
       { operation: 'del', path },
-      { operation: 'set', path: this.#toTarget(path), bodyBase64, guard: 0 },
+      { operation: 'set', path: this.#toTarget(path), bodyBase64, guard: 0, lease: expiry },
     ]);
     if (!(await transact({ compares, ifTrue }, this.#change)).succeeded)
       throw new RequestError('conflict', `${formatPath(this.#from)} was changed in the meantime`);
@@ -113,7 +119,7 @@ async function checkNoCollision(
 }
 
 function checkUnleased(files: readonly EncodedFile[]): void {
-  const leased = files.find(({ isLeased }) => isLeased);
+  const leased = files.find(({ expiry, isLeased }) => isLeased && expiry === undefined);
   if (leased)
     throw reject(`${formatPath(leased.path)} has a lease, so it belongs to a running program`);
 }
@@ -131,7 +137,13 @@ export function renameFile(
   go: (path: string) => void,
 ): Promise<boolean> {
   const files = [
-    { path, bodyBase64: btoa(toBinaryString(bytes)), revision, isLeased: lease !== 0 },
+    {
+      path,
+      bodyBase64: btoa(toBinaryString(bytes)),
+      revision,
+      isLeased: lease !== 0,
+      ...(isExpiry(lease) && { expiry: lease }),
+    },
   ];
   const isKey = formatEtcdKey(path) !== null;
   const move = new Move(path, beginChange('rename'));

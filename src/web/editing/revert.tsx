@@ -1,4 +1,9 @@
-import { changeNonceLimit, formatChangeId, formatRevisionRange } from '../../base/index.ts';
+import {
+  changeNonceLimit,
+  formatChangeId,
+  formatRevisionRange,
+  isExpiry,
+} from '../../base/index.ts';
 import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
 import {
   beginUndo,
@@ -31,7 +36,9 @@ export async function revert(
     const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
     const state = `its state before ${formatRevision(path, revision)}`;
     const name = formatPath(path);
-    if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
+    const losesExpiry = before !== null && !wasLeased && isExpiry(version.lease);
+    if (isSameBody(before, version.bytes) && !losesExpiry)
+      return notify(`${name} already has ${state}.`);
     const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
     const action = isUndo
       ? 'Redo'
@@ -53,13 +60,13 @@ export async function revert(
       const write =
         before === null
           ? deleteFile(path, version, change)
-          : writeFile(path, before, version, change);
+          : writeFile(path, before, losesExpiry ? { ...version, lease: 0 } : version, change);
       if ((await writeOnce(path, before, write)).isRepeat) return `${name} already has ${state}.`;
       if (before === null) return `Deleted ${name}.`;
       return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
     };
     const losesLease = wasLeased && version.lease === 0;
-    if (isLatest && before !== null && !losesLease && !isUndo) {
+    if (isLatest && before !== null && !losesLease && !losesExpiry && !isUndo) {
       const notice = await run();
       return notice === null ? undefined : notify(notice);
     }
@@ -74,10 +81,13 @@ export async function revert(
             </p>
           )}
           {before === null && <p>The file did not exist before, so this deletes it.</p>}
+          {losesExpiry && (
+            <p class="message">The file had no TTL then, so it will no longer expire.</p>
+          )}
           {losesLease && (
             <p class="message">
-              The file was attached to a lease. It will now have none, so it will never expire. Do
-              not restore a lock or a service instance.
+              The file had a lease or a TTL. It will now have none, so it will never expire. Do not
+              restore a lock or a service instance.
             </p>
           )}
           <ChangedSettings path={path} read={() => ({ before: version.bytes, after: before })} />

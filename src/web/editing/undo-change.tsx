@@ -51,7 +51,7 @@ function describeRemainder(undo: UndoSummary, run: UndoRun): string[] {
       : [];
   return [
     describeSkips('changedLater', 'changed again later'),
-    describeSkips('leased', 'a file with a lease may be a lock'),
+    describeSkips('leased', 'a file with a lease or TTL may be a lock'),
     describeSkips('supervisor', 'a record of "doozer run"'),
     describe(
       run.listPaths('conflict'),

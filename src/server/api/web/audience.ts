@@ -1,6 +1,8 @@
 import {
   type ErrorBoundary,
+  getLeftMs,
   type InternalErrors,
+  isExpiry,
   limits,
   must,
   nextRevision,
@@ -161,7 +163,9 @@ export class ViewerGroup {
     if (!viewer.canSend(Math.min(bodyLength(file), limits.webBodyBytesMax))) return;
     if (file === null || isLoaded(file)) {
       viewer.needsSelectedFileSent = false;
-      return viewer.queueMessage(createFileCard(view, path, file && this.#findEtcdFacts(path)));
+      return viewer.queueMessage(
+        createFileCard(this.node, view, path, file && this.#findEtcdFacts(path)),
+      );
     }
     this.#viewersAwaitingValue.add(viewer);
     this.#loadValues([file], (error) => {
@@ -232,12 +236,18 @@ function toBinaryString(bytes: Uint8Array): string {
 }
 
 /** Builds the details that a page shows for one file. */
-function createFileCard(view: View, path: Path, etcd: EtcdFacts | null): FileCard {
+function createFileCard(
+  node: ClientNode,
+  view: View,
+  path: Path,
+  etcd: EtcdFacts | null,
+): FileCard {
   const { revision } = view;
   const file = fileAt(view, path);
   if (file === null) return { kind: 'file', path, revision, file: null };
   const { body, by, created, changed, wallSeconds } = file;
-  const lease = view.leases.get(leaseKey(file.lease));
+  const isExpiring = isExpiry(file.lease);
+  const lease = isExpiring ? undefined : view.leases.get(leaseKey(file.lease));
   return {
     kind: 'file',
     path,
@@ -249,7 +259,8 @@ function createFileCard(view: View, path: Path, etcd: EtcdFacts | null): FileCar
       changed,
       by: by && { client: formatClient(by), timeMs: wallSeconds * 1000 },
       etcd,
-      hasForeignLease: file.lease !== noLease && lease === undefined,
+      hasForeignLease: file.lease !== noLease && !isExpiring && lease === undefined,
+      ...(isExpiring && { leftMs: getLeftMs(file.lease, node.estimateClusterTime()) }),
       lease:
         lease === undefined
           ? null

@@ -166,6 +166,8 @@ export type FileCard = {
     readonly etcd: EtcdFacts | null;
     /** True if the file has a lease that this client may not see or use. */
     readonly hasForeignLease: boolean;
+    /** The time until the file expires, if it has a TTL. */
+    readonly leftMs?: number;
     readonly lease: null | {
       readonly id: number;
       readonly lengthMs: number;

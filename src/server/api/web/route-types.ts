@@ -32,7 +32,10 @@ export type EncodedFile = {
   readonly path: string;
   readonly bodyBase64: string;
   readonly revision: number;
+  /** Also true for a file with a TTL. */
   readonly isLeased: boolean;
+  /** The `lease` of a file with a TTL, with which a write keeps its expiry. */
+  readonly expiry?: number;
 };
 
 export type FilePage = {

@@ -1,6 +1,6 @@
 // The routes from which the web view reads many values: previews, searches and whole directories.
 // Each request reads one bounded batch, and the page asks for the next.
-import { limits, must, noLease, type Revision } from '../../../../base/index.ts';
+import { isExpiry, limits, must, noLease, type Revision } from '../../../../base/index.ts';
 import {
   compileGlob,
   controlDirectory,
@@ -158,6 +158,7 @@ const toFilePage = (batch: FileBatch, revision: number, next: string | null): Sc
       bodyBase64: must(bodies[i], 'each file has a body'),
       revision: file.changed,
       isLeased: file.lease !== noLease,
+      ...(isExpiry(file.lease) && { expiry: file.lease }),
     }));
     return { revision, files, next };
   }, batch.files);

@@ -1,10 +1,11 @@
 // Finds the locks in the tree, through the leases of their holders and waiters.
-import { decodeUtf8, must, noLease } from '../../../../base/index.ts';
+import { decodeUtf8, isExpiry, must, noLease } from '../../../../base/index.ts';
 import {
   addToQueue,
   blockEnclosingLocks,
   type EntryPlacement,
   formatShards,
+  isLeasedForLocks,
   type LockQueue,
   listQueueGlobs,
   locateEntry,
@@ -40,7 +41,7 @@ export function* scanLocks(context: ReportContext): Scan<Locks> {
   // A file without a lease blocks its queue too.
   const addUnleased = (glob: string) =>
     scanFiles(context, glob, (path, file) => {
-      if (file.lease === noLease) addFile(context, locks, path, file);
+      if (file.lease === noLease || isExpiry(file.lease)) addFile(context, locks, path, file);
     });
   for (const [id, { first, isInUse }] of locks) {
     // Each ancestor of an etcd lock is looked up.
@@ -80,7 +81,7 @@ function addFile({ state }: ReportContext, locks: Locks, path: Path, file: File 
     path,
     created: kv?.createRevision ?? file.created,
     changed: file.changed,
-    isLeased: file.lease !== noLease,
+    isLeased: isLeasedForLocks(path, file.lease),
     etcdLeaseId: kv?.etcdLease.toString(16) ?? null,
   });
   if (placement !== null) addToQueue(locks, { ...placement, path, file });
