@@ -121,7 +121,7 @@ function checkLease(
   if (id === noLease) return null;
   if (isInSlots(path)) return { ...badMutation('A slot goes with no lease'), code: 'ERR_BAD_SLOT' };
   if (isExpiry(id) && behaviourVersion >= expiringFilesVersion)
-    return mayUseExpiry(draft, old, id) ? null : noSuchLease(id);
+    return mayUseExpiry(draft, old, id) ? null : expiryOutOfRange(id);
   const lease = draft.usableLease(id);
   if (lease === undefined) return noSuchLease(id);
   if (old?.lease === id || lease.files.size < leaseFilesMax) return null;
@@ -191,6 +191,11 @@ function countWithTtl(
   const { kind, revision, value } = outcome;
   return { kind, revision, value, leftMs: measureLeftMs(draft, lease) };
 }
+
+const expiryOutOfRange = (id: LeaseId): Refusal => ({
+  ...noSuchLease(id),
+  detail: `The expiry ${id} has passed, or is too far ahead; write with a ttl instead`,
+});
 
 export const noSuchLease = (id: LeaseId): Refusal => ({
   code: 'ERR_NO_LEASE',
