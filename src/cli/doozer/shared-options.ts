@@ -40,7 +40,7 @@ export const idOption = new Option(
 
 export const leaseOption = new Option(
   '--lease <id>',
-  'attach the file to this lease, so that it is deleted when the lease ends',
+  'attach the file to this lease, so that it is deleted when the lease ends; the ID of an expiry gives it that expiry',
 ).argParser(parseLeaseOption);
 
 export const lengthOption = new Option(

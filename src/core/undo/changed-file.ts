@@ -6,6 +6,7 @@
 import {
   type ChangeReference,
   type ChangeTag,
+  expiryAuthorName,
   limits,
   type WriteSource,
 } from '../../base/index.ts';
@@ -76,8 +77,9 @@ export class ChangedFile {
     if (this.needsValues) {
       const revision = previous === null ? 0 : previous.revision || this.#latestRevision;
       this.#top = this.#findTop(revision, replaced);
-      // The end of a lease that the change attached is still an effect of that change.
-      const isExpiry = kind === 'delete' && previous?.isLeased === true && by === null;
+      // The end of a lease or TTL that the change attached is still an effect of that change.
+      const isByCluster = by === null || by.name === expiryAuthorName;
+      const isExpiry = kind === 'delete' && previous?.isLeased === true && isByCluster;
       // Two printed commands can switch a change off and on repeatedly.
       this.#latestTarget = readIntent(source).target;
       const isRepetition = isSameTarget(this.#ownTarget, this.#latestTarget);

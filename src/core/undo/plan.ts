@@ -23,7 +23,7 @@ type UndoStep<File> = { readonly file: File; readonly dependsOn: string | undefi
 
 /** Each text completes "it ...". The plan never has the last two, which arise while it is applied. */
 export const skipReasons = {
-  leased: 'has or had a lease',
+  leased: 'has or had a lease or TTL',
   changedLater: 'was changed again later',
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',

@@ -55,6 +55,16 @@ export const fileCases: DoubtCase[] = [
     correct: { line: 'cp /app/port /copy/port', changes: { '/copy/port': '80' } },
   },
   {
+    doubt: 'permanent-copy',
+    command: 'import',
+    files: { '/app/port': '80' },
+    after: (site) => site.run('put /app/maintenance on --ttl 1h'),
+    line: 'import /app',
+    input: 'maintenance: planned',
+    changes: { '/app/maintenance': 'planned' },
+    correct: { line: 'import /app', input: 'port: 81', changes: { '/app/port': '81' } },
+  },
+  {
     doubt: 'base64',
     command: 'export',
     files: { '/app/key': '\0' },

@@ -22,6 +22,7 @@ import { describeMissingPath } from '../files/missing-path.ts';
 import { isPresenceFile } from '../files/presence.ts';
 import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
+import { checkStaysTemporary } from '../import/temporary-files.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 
 type Context = CommandContext<CopyOptions>;
@@ -76,19 +77,16 @@ async function transfer(
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
   const omitsPresenceFiles = isDirectory && !isMove;
-  const { existingRevisionByPath, leasedPaths, sourcePaths, targetPaths } = await checkTarget(
-    context,
-    source,
-    target,
-    {
+  const { existingRevisionByPath, leasedPaths, leasedTargetPaths, sourcePaths, targetPaths } =
+    await checkTarget(context, source, target, {
       omitsPresenceFiles,
       toTargetPath,
-    },
-  );
+    });
   if (!isMove && leasedPaths.length > 0 && !context.lifts('permanent-copy'))
     throw new CliError(
       `Error: a copy has no lease or TTL, so those of ${formatNames(leasedPaths)} would never expire; nothing was changed. To copy anyway, add ${context.optionFor('permanent-copy')}`,
     );
+  if (!isMove) checkStaysTemporary(context, leasedTargetPaths);
   await guard?.confirm(
     `Move ${formatFileCount(sourcePaths.length)} from ${source} to ${target}`,
     true,
@@ -148,7 +146,7 @@ async function transfer(
     );
   if (leased > 0) {
     printNotice(
-      `doozer: warning: copied ${formatFileCount(leased)} with a lease; a copy has none, and will not expire`,
+      `doozer: warning: copied ${formatFileCount(leased)} with a lease or TTL; a copy has none, and will not expire`,
     );
   }
   await context.print('', { source, target, files: count, atomic: isAtomic });
@@ -184,6 +182,7 @@ async function checkTarget(
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
   /** Those of `sourcePaths` that have a lease. */
   readonly leasedPaths: readonly string[];
+  readonly leasedTargetPaths: readonly string[];
 }> {
   if (directoryPrefix(target).startsWith(directoryPrefix(source))) {
     throw new CliError(
@@ -196,9 +195,8 @@ async function checkTarget(
   );
   const sourcePaths = sourceFiles.map(({ path }) => path);
   const wanted = new Set(sourcePaths.map(toTargetPath));
-  const existingRevisionByPath = new Map(
-    (await listFiles(terminal, client, target)).map(({ path, revision }) => [path, revision]),
-  );
+  const existing = await listFiles(terminal, client, target);
+  const existingRevisionByPath = new Map(existing.map(({ path, revision }) => [path, revision]));
   for (const path of wanted) {
     rejectClusterPath(path);
     if (path.length > limits.pathBytesMax) {
@@ -216,7 +214,16 @@ async function checkTarget(
   const [obstacle] = findBlockingFiles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
   const leasedPaths = sourceFiles.filter(({ lease }) => lease).map(({ path }) => path);
-  return { sourcePaths, targetPaths: [...wanted], existingRevisionByPath, leasedPaths };
+  const leasedTargetPaths = existing
+    .filter(({ lease, path }) => lease && wanted.has(path))
+    .map(({ path }) => path);
+  return {
+    sourcePaths,
+    targetPaths: [...wanted],
+    existingRevisionByPath,
+    leasedPaths,
+    leasedTargetPaths,
+  };
 }
 
 async function* readSource(

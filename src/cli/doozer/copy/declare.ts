@@ -9,7 +9,7 @@ export function addCpCommand(program: Command, act: Act): void {
     .command('cp <source> <target>')
     .summary('copy a file or directory')
     .description(`Copies <source>, as of one revision, to <target>. A copy has no lease and never expires, so a file with a lease or a TTL
-needs --allow permanent-copy. --recursive omits locks and service instances.
+needs --allow permanent-copy, as does overwriting one. --recursive omits locks and service instances.
 ${targetHelp}
 
 Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.
@@ -36,7 +36,7 @@ export function addMvCommand(program: Command, act: Act): void {
   program
     .command('mv <source> <target>')
     .summary('move or rename a file or directory')
-    .description(`Moves <source> to <target>. A file keeps its lease. A <source> that ends in a slash needs a confirmation or --yes, because
+    .description(`Moves <source> to <target>. A file keeps its lease or expiry. A <source> that ends in a slash needs a confirmation or --yes, because
 an empty variable may have produced it.
 ${targetHelp}
 

@@ -8,7 +8,7 @@ export function addEditCommand(program: Command, act: Act): void {
     .command('edit <path>')
     .summary('change a file in your editor')
     .description(`Opens the file at <path> in $VISUAL, $EDITOR or vi, and writes it back if you changed it. A missing file is created, and
-an existing one keeps its lease. If the value did not end with a newline, the one that the editor adds is removed.
+an existing one keeps its lease or expiry. If the value did not end with a newline, the one that the editor adds is removed.
 
 Nothing is written, and the exit status is 1, if another client writes or deletes the file meanwhile, or if a running
 program rejects it as its configuration. After any failure, your text remains in a local file, which the error names.

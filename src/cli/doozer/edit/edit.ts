@@ -95,12 +95,13 @@ async function save(
     ...(original?.lease ? { lease: original.lease } : {}),
   };
   const putCommand = formatShellCommand(['doozer', 'put', path, `@${draftPath}`]);
-  const keptTerms = `--if-revision ${terms.ifRevision}${original?.lease ? ` --lease ${original.lease}` : ''}`;
+  const keptLease = original?.lease ? ` --lease ${original.lease}` : '';
+  const keptTerms = `--if-revision ${terms.ifRevision}${keptLease}`;
   await checkWithPrograms(context, [{ path }], () => body, {
     remedy: `run: ${putCommand} ${keptTerms} --force`,
   });
   const revision = await client.set(path, body, terms).catch((error: unknown) => {
-    const kept = `your text is in ${draftPath}; to write it anyway, run: ${putCommand}`;
+    const kept = `your text is in ${draftPath}; to write it anyway, run: ${putCommand}${keptLease}`;
     if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') {
       const line = `Error: another client changed ${path} while you were editing it, so nothing was written; ${kept}`;
       throw new CliError(line, status.mismatch);

@@ -18,7 +18,7 @@ A binary value is written as {"$base64": TEXT} in JSON, and with the tag !!binar
 --allow base64, and is followed by "# doozer:base64". A warning names the other values that a shell or dotenv would misread.
 YAML can have up to ${limits.exportYamlDepthMax} levels.
 
-Files with a lease, such as locks, are omitted, because importing them would make them permanent. An export of / omits
+Files with a lease or a TTL, such as locks, are omitted, because importing them would make them permanent. An export of / omits
 /ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.
 "doozer import" rejects such output, because the first and last lines of YAML are markers. In a .env file of over 32 KiB,
 the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`)

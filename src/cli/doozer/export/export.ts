@@ -51,7 +51,7 @@ export const exportTree: Action<ExportOptions> = async (context, [given = '']) =
     ? arrangeLists(entries(files), { path, printsLists }, warn)
     : entries(files);
   const bytes = await writeBuffered(terminal, print(arranged, warn));
-  if (leased > 0) warn(`omitted ${formatFileCount(leased)} with a lease`);
+  if (leased > 0) warn(`omitted ${formatFileCount(leased)} with a lease or TTL`);
   const bytesMax = name === 'yaml' ? limits.importYamlBytesMax : limits.importBytesMax;
   if (bytes > bytesMax) {
     warn(

@@ -1,3 +1,4 @@
+import { isExpiry } from '../../../base/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
 import { parseServicePath } from '../../../core/services/index.ts';
 import type { ListedFile } from './listing.ts';
@@ -13,6 +14,6 @@ const etcdQueueEntry = /^\/etcd\/.*\/[0-9a-f]{12,16}=$/;
  */
 export const isPresenceFile = ({ lease = 0, path }: Pick<ListedFile, 'lease' | 'path'>): boolean =>
   lease !== 0 &&
-  (queueEntry.test(path) ||
+  ((queueEntry.test(path) && !isExpiry(lease)) ||
     etcdQueueEntry.test(path) ||
     parseServicePath(path as Path)?.isWeight === false);

@@ -114,12 +114,15 @@ export async function applySteps(
     });
   } catch (error) {
     if (count > 0) printNotice(`doozer: ${name} stopped after ${formatFileCount(count)}`);
-    if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') {
+    const isExpired = error instanceof ClusterError && error.code === 'ERR_NO_LEASE';
+    if (!(error instanceof ClusterError) || (error.code !== 'ERR_REV_MISMATCH' && !isExpired)) {
       if (isAtomic) throw error;
       rethrowWithUnknownEffect(error);
     }
     const outcome = isAtomic ? 'nothing was changed' : `to finish, ${resumeAdvice}`;
-    const line = `Error: another client changed a file during ${name}; ${outcome} (${error.message})`;
+    const line = isExpired
+      ? `Error: a file expired during ${name}; ${outcome}`
+      : `Error: another client changed a file during ${name}; ${outcome} (${error.message})`;
     throw new CliError(line, status.mismatch, { effect: isAtomic ? 'none' : 'unknown' });
   }
   return { count, isAtomic };

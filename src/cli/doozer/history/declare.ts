@@ -10,7 +10,8 @@ export function addHistoryCommand(program: Command, act: Act): void {
     .summary('show who changed what, and when')
     .description(`Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
 also be a glob, as in "doozer history '/config/*'". If it is a configuration document, a terminal also shows the changed
-settings, without likely secrets, and the change's message.
+settings, without likely secrets, and the change's message. The end of a file's TTL is listed as "expired", and with
+--json as a deletion with "expired": true.
 
 --by selects the changes of one client, by name or address. --since selects those after a time: 1h, 2d, or a timestamp
 such as "2026-12-01 10:00".

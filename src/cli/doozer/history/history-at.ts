@@ -22,6 +22,9 @@ import {
 } from './older-states.ts';
 import { findOldestRevision, findRevisionAtTime, readHistory } from './retained-history.ts';
 
+/** Stands for a lease or an expiry whose id the history no longer has. */
+const unknownLease = -1;
+
 type RevisionRange = { readonly from: number; readonly to: number };
 
 /**
@@ -159,6 +162,7 @@ async function reconstructFiles(
 ): Promise<PastState['files']> {
   const leases = new Map<string, number>();
   const files = new Map<string, PastFile | null>();
+  const writtenEarlier = new Set<string>();
   for await (const event of watchRetained(client, path, revision, known)) {
     const { kind, lease, path: at, previous } = event;
     if (kind === 'nop') continue;
@@ -166,6 +170,16 @@ async function reconstructFiles(
     // The first later change carries the value that the file had at `revision`.
     else if (!files.has(at)) {
       files.set(at, previous && { body: previous, lease: leases.get(at) ?? 0 });
+      if (previous && !leases.has(at)) writtenEarlier.add(at);
+    }
+  }
+  // An event omits the lease of the version that it replaces, whose own event may have been compacted.
+  if (writtenEarlier.size > 0) {
+    const { changes } = await readHistory(client, path, { kind: 'revision', revision }, false);
+    for await (const { path: at, previous } of changes) {
+      const file = writtenEarlier.delete(at) && files.get(at);
+      if (file && previous?.isLeased) files.set(at, { ...file, lease: unknownLease });
+      if (writtenEarlier.size === 0) break;
     }
   }
   for await (const { body, lease, path: at } of current) {

@@ -1,4 +1,4 @@
-import { limits, type Revision } from '../../../base/index.ts';
+import { expiryAuthorName, limits, type Revision } from '../../../base/index.ts';
 import type { Client, Event } from '../../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../../core/documents/index.ts';
 import { describeGaps } from '../../../core/undo/index.ts';
@@ -17,7 +17,12 @@ import { describeBusyGaps } from '../undo/busy-files.ts';
 import { withLongestHistory } from '../undo/members.ts';
 import { printPastFiles } from './history-at.ts';
 import { findWrittenBodies, readOlderChanges } from './older-changes.ts';
-import { findOldestRevision, findTimeOfRevision, watchFromOldest } from './retained-history.ts';
+import {
+  findOldestRevision,
+  findTimeOfRevision,
+  readHistory,
+  watchFromOldest,
+} from './retained-history.ts';
 import { readVersionNotes, type VersionNote } from './version-notes.ts';
 
 type Context = CommandContext<HistoryOptions>;
@@ -72,7 +77,8 @@ async function listChanges(
   const format = async (change: ListedChange): Promise<Line> => {
     const note = (await describe?.(change)) ?? null;
     // The cluster itself deletes only files with a lease, which must not be restored.
-    const isUndoableDeletion = change.kind === 'delete' && Boolean(change.by);
+    const isUndoableDeletion =
+      change.kind === 'delete' && Boolean(change.by) && !isExpired(change.by);
     return {
       path: change.path,
       isUndoableDeletion,
@@ -81,11 +87,26 @@ async function listChanges(
   };
 
   // The complete part comes first, because its start moves on while the older part is read.
-  const recent: Line[] = [];
+  const watched: (Line | OwnDeletion)[] = [];
   const matchesRecent = createFilter();
-  for await (const event of watchFromOldest(client, glob, range, hasNotes))
-    if (event.kind !== 'nop' && matchesPath(event.path) && matchesRecent(event))
-      recent.push(await format(event));
+  for await (const event of watchFromOldest(client, glob, range, hasNotes)) {
+    if (event.kind === 'nop' || !matchesPath(event.path)) continue;
+    const isMatch = matchesRecent(event);
+    if (event.kind === 'delete' && !event.by) watched.push({ event, isMatch });
+    else if (isMatch) watched.push(await format(event));
+  }
+  const expiries = watched.some((item) => 'event' in item)
+    ? await readExpiries(client, glob)
+    : null;
+  const recent: Line[] = [];
+  for (const item of watched) {
+    if (!('event' in item)) recent.push(item);
+    else {
+      const by = expiries?.get(item.event.revision) ?? null;
+      if (by ? createFilter()({ by }) : item.isMatch)
+        recent.push(await format({ ...item.event, by }));
+    }
+  }
   const matchesOlder = createFilter();
   const isSelected = (change: PastChange): boolean =>
     matchesPath(change.path) && matchesOlder(change);
@@ -142,6 +163,18 @@ type Line = {
   readonly cells: string[];
 };
 
+/** A deletion by the cluster. Only `Admin.history` knows whether it is an expiry, and its time. */
+type OwnDeletion = { readonly event: ListedChange; readonly isMatch: boolean };
+
+const isExpired = (by: Event['by']): boolean => by?.name === expiryAuthorName;
+
+async function readExpiries(client: Client, glob: string): Promise<Map<number, Event['by']>> {
+  const authorByRevision = new Map<number, Event['by']>();
+  for await (const change of (await readHistory(client, glob, null, false)).changes)
+    if (isExpired(change.by)) authorByRevision.set(change.revision, change.by);
+  return authorByRevision;
+}
+
 const formatSince = (ms: number | null): string =>
   ms === null ? '' : `: ${formatElapsed(Date.now() - ms)} ago, at ${formatTimestamp(ms)}`;
 
@@ -186,7 +219,11 @@ const toNoteFields = ({ differences, message }: VersionNote) => ({
 });
 
 const toJsonLine = (change: ListedChange, note: VersionNote | null): string =>
-  jsonLine({ ...recordJson(change), ...(note && toNoteFields(note)) });
+  jsonLine({
+    ...recordJson(change),
+    ...(isExpired(change.by) && { expired: true }),
+    ...(note && toNoteFields(note)),
+  });
 
 function toRow(
   { body, by, kind, path, revision }: ListedChange,
@@ -196,9 +233,9 @@ function toRow(
   return [
     by ? formatTimestamp(by.time) : '-',
     String(revision),
-    kind === 'set' ? `written${size}` : 'deleted',
+    kind === 'set' ? `written${size}` : isExpired(by) ? 'expired' : 'deleted',
     path,
-    formatAuthor(by),
+    formatAuthor(isExpired(by) ? null : by),
     ...(note === null ? [] : [formatNote(note)]),
   ];
 }

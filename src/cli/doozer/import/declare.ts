@@ -50,7 +50,7 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`)
     .option('--dry-run', 'print the changes as a diff that hides likely secrets, and write nothing')
     .option(
       '--prune',
-      'delete the files below <path> that are not in the input, unless they have a lease',
+      'delete the files below <path> that are not in the input, unless they have a lease or a TTL',
     )
     .option('--merge', 'delete nothing, not even the surplus items of a list')
     .addOption(messageOption)

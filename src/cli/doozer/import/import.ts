@@ -23,6 +23,7 @@ import {
   requireListDeletionsAllowed,
   toStep,
 } from './plan.ts';
+import { checkStaysTemporary } from './temporary-files.ts';
 
 /** After this many lines of output, the undo command has probably scrolled out of sight. */
 const screenLines = 20;
@@ -56,12 +57,13 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
     throw new CliError(
       `Error: this would make ${path} a directory; nothing was written. To store one document under that name, use "doozer config apply"; for a directory, add ${optionFor('document-name')}`,
     );
-  const { changes, deletedPaths } = await planImport(client, path, contents, {
+  const { changes, deletedPaths, leasedPaths } = await planImport(client, path, contents, {
     isDryRun,
     deletes: prunes ? 'all' : options.merge ? 'none' : 'surplus',
   });
   if (!prunes)
     requireListDeletionsAllowed(context, contents, deletedPaths, 'to delete nothing, add --merge');
+  checkStaysTemporary(context, leasedPaths);
   const steps = changes.map(toStep);
   const pathsOf = (word: string): string[] =>
     changes.filter((change) => describeChange(change) === word).map((change) => change.path);

@@ -33,6 +33,8 @@ type ImportPlan = {
   /** In the order in which to apply them. */
   readonly changes: readonly ImportChange[];
   readonly deletedPaths: readonly string[];
+  /** The overwritten files that have a lease or a TTL. */
+  readonly leasedPaths: readonly string[];
 };
 
 type ImportOptions = {
@@ -90,6 +92,7 @@ export async function planImport(
     setChecked(writes, path, change);
   }
   const others = new Set<string>();
+  const leasedPaths: string[] = [];
   const deletions = new Map<string, ImportChange>();
   const isInList = (path: string): boolean =>
     ancestorPaths(path as Path).some((above) => lengthByListPath.has(above));
@@ -108,7 +111,10 @@ export async function planImport(
       if (lease === 0 && (deletes === 'all' || (deletes === 'surplus' && isInList(path))))
         deletions.set(path, change);
     } else if (lease === 0 && Buffer.compare(body, stored) === 0) writes.delete(path);
-    else writes.set(path, change);
+    else {
+      writes.set(path, change);
+      if (lease !== 0) leasedPaths.push(path);
+    }
   }
   checkMemory((writes.size + deletions.size) * bytesPerChange);
   const obstacles = findBlockingFiles(others, new Set(writes.keys()));
@@ -116,7 +122,7 @@ export async function planImport(
     if (!deletions.has(path))
       throw obstacleError(
         path,
-        deletes === 'all' ? 'it has a lease, so delete it first' : 'delete it first',
+        deletes === 'all' ? 'it has a lease or TTL, so delete it first' : 'delete it first',
       );
   }
   // Other deletions come last, so that an import that stops halfway has removed as little as possible.
@@ -125,5 +131,6 @@ export async function planImport(
   return {
     changes: [...deleted(true), ...writes.values(), ...deleted(false)],
     deletedPaths: [...deletions.keys()],
+    leasedPaths,
   };
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError } from '../../../base/index.ts';
+import { ClusterError, isExpiry } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { parseLeaseLength } from '../../kit/arguments/durations.ts';
 import { parseLeaseId } from '../../kit/arguments/numbers.ts';
@@ -90,6 +90,10 @@ async function tryRenew(client: Client, id: number, signal: AbortSignal): Promis
 
 function parseLeaseArgument(text: string): number {
   const id = parseLeaseId(text);
+  if (id !== null && isExpiry(id))
+    throw new CliError(
+      `Error: ${id} is the expiry of a file with a TTL, not a lease; "doozer stat" shows the file's remaining time, "doozer put --ttl" renews it, and "doozer rm" deletes it`,
+    );
   if (id !== null) return id;
   throw new CliError(`Error: invalid lease "${text}": expected a positive integer`);
 }

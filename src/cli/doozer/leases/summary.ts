@@ -55,6 +55,9 @@ export const formatGroups = (groups: readonly LeaseGroup[]): string =>
     ]),
   ]);
 
+const fileWarning =
+  'This deletes their files. Until "doozer finish-upgrade", and in older programs, a file with a TTL has a lease too, and is no leak.\n';
+
 /**
  * Returns the commands that trace and revoke a group. Other programs may have the same name and address, so the
  * revocation is narrowed to the traits that most of the group shares.
@@ -67,5 +70,5 @@ export function formatLeakAdvice(group: LeaseGroup, given: LeaseFilter): string 
   return `If the first line is a leak, find and stop the program, and then end its leases:
   ${formatShellCommand(['doozer', 'clients', ...(address === '' ? [] : [address])])}
   ${formatShellCommand(['doozer', 'lease', 'revoke', ...filter])}
-`;
+${files === 0 || group.empty === count ? '' : fileWarning}`;
 }

@@ -1,8 +1,9 @@
-import { ClusterError, type ErrorCode, noLease } from '../../../base/index.ts';
+import { ClusterError, type ErrorCode } from '../../../base/index.ts';
 import type { Client, WalkedFile } from '../../../client/index.ts';
 import {
   addToQueue,
   blockEnclosingLocks,
+  isLeasedForLocks,
   type LockQueue,
   listQueueGlobs,
   locateEntry,
@@ -30,7 +31,7 @@ export async function findLocks(client: Client, selection: string): Promise<Foun
     for await (const file of files) {
       const { path, revision: changed, lease } = file;
       const created = file.etcdCreated ?? file.created;
-      const isLeased = lease !== noLease;
+      const isLeased = isLeasedForLocks(path, lease);
       if (isLeased && isInEtcd(path)) etcdLeaseIds ??= await readEtcdLeaseIds(client);
       const etcdLeaseId = etcdLeaseIds?.get(lease);
       const placement = locateEntry({ path, created, changed, isLeased, etcdLeaseId });

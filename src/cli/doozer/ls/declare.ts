@@ -11,9 +11,9 @@ export function addLsCommand(program: Command, act: Act): void {
 of a directory ends with a slash. Exit status 1 if <path> does not exist.
 
 With --long, a line has the revision, the size in bytes, the name and, if known, the client that wrote the file and
-when. A directory has "-" and its number of entries. With --json, each line is as for "doozer stat".
+when, and the time until it expires. A directory has "-" and its number of entries. With --json, each line is as for "doozer stat".
 ${byHelp}`)
-    .option('-l, --long', "also print each file's revision, size and author")
+    .option('-l, --long', "also print each file's revision, size, author and expiry")
     .addHelpText('after', formatExamples(['doozer ls /config', 'doozer ls -l /config']))
     .action(act(async () => (await import('./ls.ts')).ls));
 }

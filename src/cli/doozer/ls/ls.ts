@@ -1,11 +1,12 @@
 // Commands that list directories: `ls` and `tree`.
 
 import type { Client, FileStat } from '../../../client/index.ts';
-import { formatWrittenBy, writtenByField } from '../../../protocol/native/index.ts';
+import { formatWrittenBy } from '../../../protocol/native/index.ts';
 import { parsePathArgument } from '../../kit/arguments/path-argument.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { status } from '../../kit/output/cli-error.ts';
 import { jsonLine } from '../../kit/output/output.ts';
+import { formatExpiry, statJson } from '../../kit/output/records.ts';
 import { directoryPrefix, formatFileCount } from '../files/listing.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
@@ -104,11 +105,10 @@ function formatLong(entry: DirectoryEntry): string {
   const numbers = stat.kind === 'file' ? [stat.revision, stat.size] : ['-', stat.count];
   const author = stat.kind === 'file' && stat.by ? formatWrittenBy(stat.by) : '';
   const columns = numbers.map((number) => String(number).padStart(8));
-  return [...columns, formatName(entry).padEnd(24), author].join('  ').trimEnd();
+  const details = [author, stat.kind === 'file' && formatExpiry(stat)].filter(Boolean);
+  return [...columns, formatName(entry).padEnd(24), ...details].join('  ').trimEnd();
 }
 
 function formatJson({ path, stat }: DirectoryEntry): string {
-  if (stat.kind === 'directory') return jsonLine({ path, ...stat });
-  const { by, ...file } = stat;
-  return jsonLine({ path, ...file, ...writtenByField(by) });
+  return jsonLine(stat.kind === 'file' ? statJson(path, stat) : { path, ...stat });
 }

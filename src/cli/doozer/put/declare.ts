@@ -27,7 +27,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
     .option('--if-absent', 'write only if the file does not exist')
     .option(
       '--ttl <duration>',
-      'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
+      'delete the file after this time (1s to 366d), unless it is written again; a bare number up to 86400 is seconds',
     )
     .addOption(leaseOption)
     .addOption(messageOption)

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { utf8 } from '../../../base/index.ts';
 import { valueBytesMaxAt } from '../../../core/paths/index.ts';
-import { parseLeaseLength } from '../../kit/arguments/durations.ts';
+import { parseTtl } from '../../kit/arguments/durations.ts';
 import { parseFileArgument } from '../../kit/arguments/path-argument.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { checkWithPrograms } from '../config/write-check.ts';
@@ -20,7 +20,7 @@ export const put: Action<PutOptions> = async (context, [given = '', value]) => {
   const { ifAbsent: isAbsent, ifRevision: expected, lease, ttl } = context.options;
   if (isAbsent && expected !== undefined) throw conflict('--if-absent', '--if-revision');
   if (ttl !== undefined && lease !== undefined) throw conflict('--ttl', '--lease');
-  const ttlMs = ttl === undefined ? null : parseLeaseLength(ttl, '--ttl');
+  const ttlMs = ttl === undefined ? null : parseTtl(ttl, '--ttl');
   const body = await readValue(context, value, valueBytesMaxAt(path));
   const ifRevision = isAbsent ? 0 : expected;
   await checkWithPrograms(context, [{ path }], () => body);

@@ -26,11 +26,12 @@ export function addStatCommand(program: Command, act: Act): void {
     .command('stat <path>')
     .summary('print the metadata of a file or directory')
     .description(`Prints the revision and length of the file at <path> or, for a directory, the letter d and the number of entries.
-Exit status 2 if <path> does not exist. On a terminal, a second line shows which client wrote the file, and when.
+Exit status 2 if <path> does not exist. On a terminal, further lines show which client wrote the file and when, and
+when it expires.
 
 With --json, a file is {"path": PATH, "kind": "file", "revision": REV, "size": LEN, "created": REV, "lease": ID}, where
-"created" is the revision that created it and "lease" is 0 if it has none. A directory is {"path": PATH,
-"kind": "directory", "count": COUNT}.
+"created" is the revision that created it and "lease" is 0 if it has none. For a file with a TTL, "lease" is null and
+"leftMs" is the time until it expires. A directory is {"path": PATH, "kind": "directory", "count": COUNT}.
 ${byHelp}`)
 
     .addHelpText('after', formatExamples(['doozer stat /config/colour --json']))

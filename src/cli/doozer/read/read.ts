@@ -12,6 +12,7 @@ import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { withErrorPath } from '../../kit/output/errors.ts';
 import { bytesField, jsonLine } from '../../kit/output/output.ts';
+import { formatExpiry, statJson } from '../../kit/output/records.ts';
 import { walkPrefix } from '../files/listing.ts';
 import { adviseOnMissingPath, describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
@@ -102,6 +103,7 @@ function fileToJson(path: string, file: FileContent | null) {
     revision,
     created,
     lease,
+    ...(file?.leftMs !== undefined && { leftMs: file.leftMs }),
     ...(body === null ? { body } : bytesField('body', body)),
     ...writtenByField(by),
   };
@@ -121,11 +123,12 @@ export const stat: Action = async (context, [path = '']) => {
     await print(`d ${entry.count}\n`, { path, ...entry });
     return;
   }
-  const { by, ...file } = entry;
-  const line = `${file.revision} ${file.size}\n`;
-  // Scripts parse the one-line format, so the writer is shown only on a terminal.
-  const author = by && terminal.isOutputTty === true ? `by ${formatWrittenBy(by)}\n` : '';
-  await print(`${line}${author}`, { path, ...file, ...writtenByField(by) });
+  const { by, revision, size } = entry;
+  // Scripts parse the one-line format, so the details are shown only on a terminal.
+  const details =
+    terminal.isOutputTty === true ? [by && `by ${formatWrittenBy(by)}`, formatExpiry(entry)] : [];
+  const lines = [`${revision} ${size}`, ...details.filter(Boolean)];
+  await print(`${lines.join('\n')}\n`, statJson(path, entry));
 };
 
 export const rev: Action = async ({ connect, print }) => {

@@ -19,11 +19,13 @@ Comparisons. A missing file has revisions 0 and lease 0, and its value satisfies
   lease PATH RELATION ID      its lease; RELATION is = or !=
 
 Operations. REV is a guard, as in the set and del commands. The default, -1, matches any revision.
-  set PATH [REV] "TEXT" [lease ID]
+  set PATH [REV] "TEXT" [lease ID | ttl DURATION]
   del PATH [REV]
   get PATH
-  create PREFIX "TEXT" [lease ID]  creates a file with an increasing name, such as PREFIX0000000000000042
-  count PATH DIFFERENCE            adds to an integer; a missing file counts as 0
+  create PREFIX "TEXT" [lease ID | ttl DURATION]  creates a file with an increasing name, such as PREFIX0000000000000042
+  count PATH DIFFERENCE [ttl DURATION]            adds to an integer; a missing file counts as 0
+
+With a ttl from 1s to 366d, the file is deleted after that time. An existing counter keeps its expiry, or stays permanent.
 
 In a TEXT, \\" \\\\ \\n \\r \\t and \\xNN stand for a quote, a backslash, line feed, carriage return, tab, and any byte.
 

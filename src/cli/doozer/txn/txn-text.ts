@@ -1,6 +1,7 @@
 import { blanks, typographicQuotes, unquote } from '../../../base/index.ts';
 import type * as library from '../../../client/connect/index.ts';
 import type { Compare, Operation, Relation } from '../../../client/index.ts';
+import { parseTtl } from '../../kit/arguments/durations.ts';
 import { parseRevision } from '../../kit/arguments/numbers.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
 
@@ -87,13 +88,36 @@ class TokenReader {
     return word?.kind === 'plain' && word.text !== 'lease' ? this.readInteger('a guard') : -1;
   }
 
-  /** Reads an optional `lease ID` at the end of the line. */
-  readOptionalLease(): { lease: number } | Record<never, never> {
+  /** Reads an optional `lease ID` or `ttl DURATION` at the end of the line. */
+  readOptionalLifetime(): { lease: number } | { ttlMs: number } | Record<never, never> {
     if (!this.hasMore) return {};
-    if (this.readUnquoted('"lease" or the end of the line') !== 'lease')
-      return this.fail('only "lease ID" may follow');
+    const word = this.readUnquoted('"lease", "ttl" or the end of the line');
+    if (word !== 'lease' && word !== 'ttl')
+      return this.fail('only "lease ID" or "ttl DURATION" may follow');
+    const lifetime = word === 'ttl' ? this.#readTtl() : this.#readLease();
+    const next = this.#tokens[this.#nextTokenIndex];
+    if (next?.kind === 'plain' && next.text === (word === 'ttl' ? 'lease' : 'ttl'))
+      this.#failAt(next.column, 'a ttl and a lease cannot be combined');
+    return lifetime;
+  }
+
+  /** Reads an optional `ttl DURATION` at the end of the line. */
+  readOptionalTtl(): { ttlMs: number } | Record<never, never> {
+    if (!this.hasMore) return {};
+    return this.readUnquoted('"ttl" or the end of the line') === 'ttl'
+      ? this.#readTtl()
+      : this.fail('only "ttl DURATION" may follow');
+  }
+
+  #readLease(): { lease: number } {
     const lease = this.readInteger('a lease');
     return lease > 0 ? { lease } : this.fail('a lease must be positive');
+  }
+
+  #readTtl(): { ttlMs: number } {
+    const text = this.readUnquoted('a duration');
+    if (!Number.isNaN(Number(text))) this.fail(`the ttl ${text} needs a unit, such as 30s or 7d`);
+    return { ttlMs: parseTtl(text, 'ttl', (problem) => this.fail(problem)) };
   }
 
   expectEnd(): void {
@@ -211,7 +235,7 @@ function readOperation(word: string, line: TokenReader, make: TransactionBuilder
     case 'set': {
       const path = line.readPath();
       const guard = line.readRevisionGuard();
-      return make.put(path, line.readQuotedBytes(), { guard, ...line.readOptionalLease() });
+      return make.put(path, line.readQuotedBytes(), { guard, ...line.readOptionalLifetime() });
     }
     case 'del':
       return make.del(line.readPath(), { guard: line.readRevisionGuard() });
@@ -219,10 +243,10 @@ function readOperation(word: string, line: TokenReader, make: TransactionBuilder
       return make.get(line.readPath());
     case 'create': {
       const prefix = line.readPath();
-      return make.create(prefix, line.readQuotedBytes(), line.readOptionalLease());
+      return make.create(prefix, line.readQuotedBytes(), line.readOptionalLifetime());
     }
     case 'count':
-      return make.count(line.readPath(), line.readInteger('a difference'));
+      return make.count(line.readPath(), line.readInteger('a difference'), line.readOptionalTtl());
     default:
       return line.fail(`unknown operation "${word}": expected count, create, del, get or set`);
   }

@@ -15,7 +15,7 @@ const changedLinesMax = 1000;
 const actions = ['restore', 'revert', 'delete'] as const;
 
 const shortenedSkips = [
-  ['leased', 'with a lease'],
+  ['leased', 'with a lease or TTL'],
   ['supervisor', 'of "doozer run"'],
   ['createdLater', 'that did not exist yet'],
   ['historyGap', 'counters'],

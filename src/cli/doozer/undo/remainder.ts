@@ -45,7 +45,7 @@ function listAdvice(
   const records = listPaths(plan.listSkipped('supervisor'));
   return [
     plan.listSkipped('leased').length > 0 &&
-      'an undo never restores or deletes a file with a lease, because it may be a lock',
+      'an undo never restores or deletes a file with a lease or TTL, because it may be a lock',
     plan.listSkipped('historyGap').length > 0 &&
       'only a backup has the earlier values of counters; name one with --backup',
     plan.listSkipped('busyFile').length > 0 &&
@@ -82,7 +82,7 @@ export function checkNoneBlockedByLease(plan: CommandPlan): void {
   const blocked = plan.listSkipped('leased').filter(({ past }) => past?.isLeased === false);
   if (blocked.length === 0) return;
   throw new CliError(
-    `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease; unless that is a lock in use, delete it and undo with --allow later-writes`,
+    `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease or TTL; unless that is a lock in use, delete it and undo with --allow later-writes`,
     status.mismatch,
     { effect: plan.changes.length === 0 ? 'none' : 'unknown' },
   );

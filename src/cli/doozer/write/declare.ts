@@ -8,7 +8,7 @@ export function addTouchCommand(program: Command, act: Act): void {
   program
     .command('touch <path>')
     .summary('give a file a new revision')
-    .description(`Rewrites the file at <path> with its current body and lease, which notifies its watchers. A missing file is created
+    .description(`Rewrites the file at <path> with its current body and lease or expiry, which notifies its watchers. A missing file is created
 empty. Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`)
     .addOption(messageOption)
     .action(act(async () => (await import('./write.ts')).touch));

@@ -1,4 +1,5 @@
-import type { Event } from '../../../client/index.ts';
+import { formatDuration, isExpiry } from '../../../base/index.ts';
+import type { Event, FileStat } from '../../../client/index.ts';
 import { formatClient, writtenByField } from '../../../protocol/native/index.ts';
 import { bytesField, type Json } from './output.ts';
 
@@ -38,3 +39,16 @@ export function recordJson({
 
 export const formatAuthor = (by: Event['by']): string =>
   by ? formatClient(by) : 'the cluster itself';
+
+type FileStatOfFile = Extract<FileStat, { readonly kind: 'file' }>;
+
+export const formatExpiry = ({ leftMs }: FileStatOfFile): string =>
+  leftMs === undefined ? '' : `expires in ${formatDuration(leftMs)}`;
+
+/** An expiry is no lease, but 0 would tell a script that the file is permanent. */
+export const statJson = (path: string, { by, ...file }: FileStatOfFile): Json => ({
+  path,
+  ...file,
+  lease: isExpiry(file.lease) ? null : file.lease,
+  ...writtenByField(by),
+});
