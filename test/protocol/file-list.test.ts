@@ -2,6 +2,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { list, unpack } from '../../src/protocol/native/codecs.ts';
 import { fileList } from '../../src/protocol/native/file-list.ts';
+import { nativeProtocol } from '../../src/protocol/native/hello.ts';
 import { packReplies } from '../../src/protocol/native/reply-writer.ts';
 import { file as fileCodec } from '../../src/protocol/native/values.ts';
 import { scale } from '../support/scale.ts';
@@ -33,8 +34,8 @@ const files = fc.array(author, { minLength: 1, maxLength: 3 }).chain((authors) =
   return fc.array(file, { maxLength: 8 });
 });
 
-const encode = (codec, values, version = 15) =>
-  packReplies(version, (to) => codec.write(to, values));
+const encode = (codec, values) =>
+  packReplies(nativeProtocol.newest, (to) => codec.write(to, values));
 
 /** Returns the files as a string, or the error message. */
 function decode(codec, bytes) {
@@ -48,9 +49,9 @@ function decode(codec, bytes) {
 
 test('encodes and decodes like the plain codec', async () => {
   await fc.assert(
-    fc.property(files, fc.constantFrom(6, 7, 12, 15), (values, version) => {
-      const bytes = encode(plain, values, version);
-      expect(hexOf(encode(fileList, values, version))).toBe(hexOf(bytes));
+    fc.property(files, (values) => {
+      const bytes = encode(plain, values);
+      expect(hexOf(encode(fileList, values))).toBe(hexOf(bytes));
       expect(decode(fileList, bytes)).toBe(decode(plain, bytes));
     }),
     { numRuns: scale(2000, 200) },

@@ -1,7 +1,7 @@
 import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
+import { InternalErrors, limits, must, unmapIpv4Address } from '../../../base/index.ts';
 import { maskSecretsInUrl } from '../../../core/secrets/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
@@ -26,7 +26,7 @@ import type { ProxiedService } from './services.ts';
 import { ProxiedServices } from './services.ts';
 import { StickyCookies } from './sticky.ts';
 import { type ProxyTimeouts, proxyTimeouts } from './times.ts';
-import { completeUpgrade, declineUpgrade, requestedUpgrade, type Upgrade } from './upgrade.ts';
+import { completeUpgrade, requestedUpgrade, type Upgrade } from './upgrade.ts';
 import { WaitSet } from './wait-set.ts';
 
 export type ProxyDeps = {
@@ -194,7 +194,7 @@ export class HttpProxy {
       rejectSocket(socket, { status: 405, text: 'CONNECT is not supported.' });
     });
     server.on('upgrade', (request, socket, head) => {
-      const upgrade = () => this.#onUpgrade(server, request, socket, head);
+      const upgrade = () => this.#onUpgrade(request, socket, head);
       this.#errors.runCatching('proxy', 'upgrade', upgrade, () => void socket.destroy());
     });
     server.on('clientError', (error, socket) => {
@@ -334,9 +334,8 @@ export class HttpProxy {
    * Handles an upgrade request. Node has detached the socket from its HTTP parser, so the gateway
    * creates a response object itself and uses it until an instance accepts the upgrade.
    */
-  #onUpgrade(server: Server, request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const protocol = requestedUpgrade(request);
-    if (protocol === null) return declineUpgrade(server, request, socket, head);
+  #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    const protocol = must(requestedUpgrade(request), 'the server accepts only supported upgrades');
     socket.on('error', () => socket.destroy());
     // An earlier pipelined request is unfinished, and the upgrade response would be sent ahead of
     // its response.

@@ -13,7 +13,7 @@ export function createProxyServer(
   certificates: CertificateSet | null,
   times: ProxyTimeouts,
 ): Server {
-  const options: ServerOptions & { shouldUpgradeCallback: unknown } = {
+  const options: ServerOptions = {
     maxHeaderSize: limits.proxyHeadBytesMax,
     headersTimeout: times.headMs,
     // Uploads have no time limit.
@@ -26,8 +26,6 @@ export function createProxyServer(
     requireHostHeader: false,
     // Headers are forwarded as parsed, so NODE_OPTIONS must not relax the parser.
     insecureHTTPParser: false,
-    // Newer Node versions call this to decide on an upgrade. Older ones emit `upgrade` for every
-    // such request.
     shouldUpgradeCallback: (request: IncomingMessage) => requestedUpgrade(request) !== null,
   };
   const server =

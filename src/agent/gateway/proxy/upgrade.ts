@@ -1,4 +1,4 @@
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
 import { formatResponseHead } from './headers.ts';
 import { fieldValue, type InstanceResponse } from './response-parser.ts';
@@ -25,31 +25,6 @@ export function requestedUpgrade({ headers, httpVersion }: IncomingMessage): str
   const isChunked = headers['transfer-encoding'] !== undefined;
   if (upgrade === undefined || isChunked || httpVersion !== '1.1') return null;
   return /\bh2c\b|\btls\b/i.test(upgrade) ? null : upgrade;
-}
-
-/**
- * Feeds the request to the server again without its Upgrade header. Node's parser has already
- * detached from the socket, perhaps in the middle of a body.
- */
-export function declineUpgrade(
-  server: Server,
-  { headers, httpVersion, method, rawHeaders, url }: IncomingMessage,
-  socket: Duplex,
-  head: Buffer,
-): void {
-  // Keep the original value, which may list further hop-by-hop headers.
-  const connection = `Connection: close, ${headers.connection}`;
-  const lines = [`${method} ${url} HTTP/${httpVersion}`, connection];
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    const [name = '', value] = rawHeaders.slice(i, i + 2);
-    if (!/^(?:upgrade|connection)$/i.test(name)) lines.push(`${name}: ${value}`);
-  }
-  // Pause the socket, or the unshifted bytes would be emitted before the server has attached its
-  // listener.
-  socket.pause();
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
-  server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket);
-  socket.resume();
 }
 
 /** Forwards the instance's 101 response, then pipes bytes in both directions. */

@@ -49,15 +49,12 @@ const headerBytesMax = 16 * 1024;
 const isWebSocketUpgrade = ({ headers }: IncomingMessage): boolean =>
   /\bwebsocket\b/i.test(headers.upgrade ?? '');
 
-/**
- * Newer Node versions call `shouldUpgradeCallback`. Older ones emit `upgrade` for every upgrade
- * request.
- */
-const options: ServerOptions & { shouldUpgradeCallback: typeof isWebSocketUpgrade } = {
+const options: ServerOptions = {
   ServerResponse: MeteredResponse,
   // `routeRequest` checks this and `Expect`, because Node's own responses would bypass the pipeline.
   requireHostHeader: false,
   maxHeaderSize: headerBytesMax,
+  // An offer of another protocol, as from `curl --http2`, is served over HTTP/1 (RFC 9110, 7.8).
   shouldUpgradeCallback: isWebSocketUpgrade,
 };
 
@@ -81,8 +78,9 @@ export function createHttpServer(deps: HttpServerDeps): Server {
     }
   };
   const enqueue: RequestHandler = ({ socket }, response) => {
-    if (!pipelines.has(socket)) pipelines.set(socket, new RequestPipeline(deps, socket, handle));
-    pipelines.get(socket)?.add(response as MeteredResponse);
+    pipelines
+      .getOrInsertComputed(socket, () => new RequestPipeline(deps, socket, handle))
+      .add(response as MeteredResponse);
   };
   server.on('request', (request, response) => {
     // After a declined upgrade, Node 26 drops the data that follows the request.
@@ -103,7 +101,6 @@ export function createHttpServer(deps: HttpServerDeps): Server {
   const upgrade: UpgradeHandler = (request, socket, head) => {
     // A client would mistake any other output for the response to its pending request.
     if (pipelines.get(socket)?.currentResponse !== undefined) return void socket.destroy();
-    if (!isWebSocketUpgrade(request)) return replayWithoutUpgrade(server, request, socket, head);
     // Node removes its own timeout listener on an upgrade, so add one.
     socket.on('timeout', () => socket.destroy());
     const path = getRequestPath(request);
@@ -136,29 +133,6 @@ function statusFor({ code, rawPacket }: NodeJS.ErrnoException & { rawPacket?: Bu
   const isOtherMethod = /^[A-Z]+ \S+ HTTP\/1\.[01]\r?\n/.test(rawPacket?.toString('latin1') ?? '');
   if (code === 'HPE_INVALID_METHOD' && isOtherMethod) return '501 Not Implemented';
   return '400 Bad Request';
-}
-
-/**
- * Serves a request over HTTP/1 although it offers an upgrade to another protocol, as `curl --http2`
- * does (RFC 9110, 7.8). Node's parser has already released the socket, possibly in the middle of
- * the body, so the request is replayed without its upgrade headers.
- */
-function replayWithoutUpgrade(
-  server: Server,
-  { httpVersion, method, rawHeaders, url }: IncomingMessage,
-  socket: Duplex,
-  head: Buffer,
-): void {
-  const lines = [`${method} ${url} HTTP/${httpVersion}`, 'connection: close'];
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    const [name = '', value] = rawHeaders.slice(i, i + 2);
-    if (!/^(?:upgrade|connection|http2-settings)$/i.test(name)) lines.push(`${name}: ${value}`);
-  }
-  // Pause first, or the replayed bytes would flow before the server listens for them.
-  socket.pause();
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
-  server.emit('connection', socket);
-  socket.resume();
 }
 
 /**
