@@ -1,7 +1,9 @@
 // The limits of docs/reference/limits.md on numbers of things. The cases `limits` time their commands, and
 // test/limits checks their readers.
 import { limits } from '../../src/base/index.ts';
-import { quotaRules } from '../../src/core/tree/quotas/directory-quotas.ts';
+import { loadModule } from './load-module.mjs';
+
+const { quotaRules } = await loadModule('core/tree', 'quotas/directory-quotas.ts');
 
 const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
 

@@ -11,7 +11,7 @@ const backup = await load('server/backup/index');
 const { hashEntry } = await load('server/backup/entries');
 const names = await load('server/backup/names');
 const protocol = await load('protocol/index');
-const { createMemoryObjectStore } = await import('../../sim/memory-store.ts');
+const { createMemoryObjectStore } = await import('../../../sim/memory-store.ts');
 const { formatStateDigest } = await load('core/tree/index');
 
 const key = backup.parseBackupKey(encodeText('k'.repeat(32)), 'key');
