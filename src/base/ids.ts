@@ -93,7 +93,9 @@ export const formatEpoch = ({ epoch, epochId }: Pick<Lineage, 'epoch' | 'epochId
 export const sameLineage = (a: Lineage, b: Lineage): boolean =>
   a.clusterId === b.clusterId && a.epoch === b.epoch && a.epochId === b.epochId;
 
-declare const brand: unique symbol;
-
-/** A nominal subtype of `T`, with no runtime cost. */
-export type Brand<T, Name extends string> = T & { readonly [brand]: Name };
+/**
+ * A nominal subtype of `T`, with no runtime cost.
+ *
+ * The key is no unique symbol, because `doozer` and `doozer-client` would each declare their own.
+ */
+export type Brand<T, Name extends string> = T & { readonly '~brand': Name };

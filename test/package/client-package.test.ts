@@ -1,11 +1,11 @@
 // @slow
 // Tests the archive of `doozer-client`, installed into an empty project outside the checkout.
 import { spawn } from 'node:child_process';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import * as library from '../../src/client/connect/index.ts';
+import { top } from '../../tools/lib/files.mjs';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { readExamples } from './support/examples.ts';
 import { Project } from './support/project.ts';
@@ -50,8 +50,8 @@ it("runs the README's greeter", async () => {
   const client = await library.connect(uri);
   onTestFinished(() => client.close());
   await client.set('/config/greeter.yaml', 'greeting: hello');
-  project.write('greeter.mjs', transformSync(greeter, { loader: 'ts' }).code);
-  const child = spawn(process.execPath, ['greeter.mjs'], {
+  project.write('greeter.ts', greeter);
+  const child = spawn(process.execPath, ['greeter.ts'], {
     cwd: project.folder,
     env: { DOOZER_URI: uri },
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -62,4 +62,29 @@ it("runs the README's greeter", async () => {
     out += chunk;
   });
   await expect.poll(() => out).toBe(`waiting for the lock\nhello from process ${child.pid}\n`);
+});
+
+it('works with the clusters of doozer/node, in its types and at run time', async () => {
+  symlinkSync(top, `${project.folder}/node_modules/doozer`);
+  project.write(
+    'application.ts',
+    `import assert from 'node:assert/strict';
+    import { startCluster } from 'doozer/node';
+    import { type Client, ClusterError, connect } from 'doozer-client';
+
+    await using cluster = await startCluster(1);
+    const given: Client = await cluster.connect();
+    await using own = await connect(cluster.uri);
+    const { guard } = await own.lock('/lock', { lengthMs: 2000 });
+    cluster.cutOff(own);
+    await given.lock('/lock', { lengthMs: 60_000 });
+    cluster.reconnect(own);
+    for (const client of [own, given]) {
+      const error = await client.set('/a', 'stale', { guard, timeoutMs: 60_000 }).catch((e) => e);
+      assert(error instanceof ClusterError);
+      assert.equal(error.code, 'ERR_LOCK_LOST');
+    }`,
+  );
+  expect(await project.compile(['application.ts'], 'nodenext', 'node')).toEqual(success);
+  expect(await project.run('application.ts')).toEqual(success);
 });

@@ -16,8 +16,12 @@ export async function generateDeclarations(modules: string[]): Promise<Map<strin
   });
   const files = new Set<string>();
   for (const name of modules) collectDeclarations(join(output.path, name, 'index.d.ts'), files);
-  return new Map(files.values().map((file) => [relative(output.path, file), readFileSync(file)]));
+  return new Map(files.values().map((file) => [relative(output.path, file), readStructural(file)]));
 }
+
+/** With the mark of its private members, a class of `doozer` would be incompatible with that of `doozer-client`. */
+const readStructural = (file: string): Buffer =>
+  Buffer.from(readFileSync(file, 'utf8').replaceAll(/^ *#private;\r?\n/gm, ''));
 
 /** Collects `file` and the declaration files that it imports, transitively. */
 export function collectDeclarations(file: string, found = new Set<string>()): Set<string> {

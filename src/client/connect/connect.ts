@@ -29,6 +29,7 @@ import {
   setPromiseGuard,
   setWarningHandler,
 } from '../index.ts';
+import { Cable } from './cable.ts';
 import {
   adviseOnSecret,
   explainDefaultCluster,
@@ -92,17 +93,10 @@ export async function connect(...args: [(string | ConnectOptions)?, unknown?]): 
   });
 }
 
-/** Like `connect` with addresses, through a network that `wrapDial` controls. */
-export const connectThrough = async (
-  wrapDial: (dial: Dial) => Dial,
-  options: ConnectOptions,
-): Promise<Client> => connectFor(null, mergeArguments(options, undefined), wrapDial);
-
 /** Connects to the cluster that `options` name. With a purpose, a full node admits the client too. */
 export async function connectFor(
   purpose: ConnectionPurpose | null,
   options: ConnectOptions,
-  wrapDial = (dial: Dial): Dial => dial,
 ): Promise<Client> {
   const oldNode = describeOldNode(process.versions);
   if (oldNode !== null) throw new Error(oldNode);
@@ -110,7 +104,7 @@ export async function connectFor(
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
   const { clientOptions, tls } = await resolveOptions(options, purpose, leftMs);
-  const dial = wrapDial(webSocketDial(tls, purpose === null ? {} : { [purposeHeader]: purpose }));
+  const dial = webSocketDial(tls, purpose === null ? {} : { [purposeHeader]: purpose });
   if (clientOptions.background && signal?.aborted !== true)
     return createClient(clientOptions, dial);
   return openClient(clientOptions, dial, leftMs(), signal);
@@ -257,8 +251,9 @@ const getProgramName = ([, script = '']: readonly string[]): string =>
  * closed, because the client's timers do not and there is no socket between two connections.
  */
 function createClient(options: ClientOptions, dial: Dial): Client {
+  const cable = new Cable();
   const deps = {
-    dial,
+    dial: cable.wrapDial(dial),
     clock: processClock,
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
@@ -280,6 +275,7 @@ function createClient(options: ClientOptions, dial: Dial): Client {
       .slice(-7)}`,
   };
   const client = new Client(deps, { client: getProgramName(process.argv), ...options });
+  cable.attachTo(client);
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);
   return client;
 }

@@ -1,7 +1,7 @@
 import { open, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { getErrorCode } from '../../base/index.ts';
-import { createDirectories, replaceFile } from '../../io/directories/index.ts';
+import { createDirectories, hasPermissionModel, replaceFile } from '../../io/directories/index.ts';
 import type { PrivateFiles } from '../index.ts';
 
 export const privateFiles: PrivateFiles = {
@@ -22,8 +22,8 @@ export const privateFiles: PrivateFiles = {
     const directory = dirname(file);
     createDirectories(directory, 0o700);
     await replaceFile(file, text);
-    // Windows cannot sync a directory.
-    if (process.platform === 'win32') return;
+    // These cannot sync a directory, so a power failure may bring back the previous contents.
+    if (process.platform === 'win32' || hasPermissionModel()) return;
     const parent = await open(directory, 'r');
     await parent.sync().finally(() => parent.close());
   },

@@ -7,6 +7,7 @@
 // `readFully` and `writeFully` continue after a system call that transfers only some of the bytes.
 export { createDirectories } from './create.ts';
 export { describeOtherOwner, findOtherOwner, inheritOwner } from './owner.ts';
+export { hasPermissionModel } from './permission.ts';
 export { makePrivate, makeTreePrivate } from './private.ts';
 export { replaceFile, replaceFileSync } from './replace.ts';
 export { listTemporaryDirectories } from './temporary.ts';

@@ -1,7 +1,16 @@
 // Replaces a file atomically: a reader finds the old or the new contents, also after a power failure.
 // The caller syncs the directory if the old contents must not return.
-import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fsyncSync,
+  openSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
+import { hasPermissionModel } from './permission.ts';
 
 type ReplaceOptions = {
   /**
@@ -14,10 +23,12 @@ type ReplaceOptions = {
   readonly isSynced?: boolean;
 };
 
-const chooseTemporary = (path: string, suffix?: string): readonly [path: string, flag: string] =>
-  suffix === undefined
-    ? [`${path}.${Math.random().toString(36).slice(2)}.tmp`, 'wx']
-    : [path + suffix, 'w'];
+function chooseTemporary(path: string, suffix?: string): readonly [path: string, flag: number] {
+  const { O_CREAT, O_EXCL, O_TRUNC, O_WRONLY } = constants;
+  return suffix === undefined
+    ? [`${path}.${Math.random().toString(36).slice(2)}.tmp`, O_WRONLY | O_CREAT | O_EXCL]
+    : [path + suffix, O_WRONLY | O_CREAT | O_TRUNC];
+}
 
 export async function replaceFile(
   path: string,
@@ -25,8 +36,13 @@ export async function replaceFile(
   { suffix, mode = 0o600, isSynced = true }: ReplaceOptions = {},
 ): Promise<void> {
   const [temporary, flag] = chooseTemporary(path, suffix);
+  // Where fsync is denied, the write itself waits for the disk.
+  const how =
+    isSynced && hasPermissionModel()
+      ? { flag: flag | constants.O_SYNC }
+      : { flag, flush: isSynced };
   try {
-    await writeFile(temporary, contents, { flag, mode, flush: isSynced });
+    await writeFile(temporary, contents, { ...how, mode });
     await rename(temporary, path);
   } catch (error) {
     await rm(temporary).catch(() => undefined);

@@ -1,13 +1,9 @@
-import type { Client } from '../../client/connect/index.ts';
-import { connectThrough } from '../../client/connect/routed/index.ts';
+import { type Client, connect } from '../../client/connect/index.ts';
 import { formatUri } from '../../client/discovery/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { formatInlineAuthorities } from '../../io/tls/index.ts';
-import { Cable } from './cable.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
 import type { ClientOfNode } from './types.ts';
-
-const cableByClient = new WeakMap<Client, Cable>();
 
 /** Returns the certificate files of a node, or the CAs of its authority in their place. */
 function toClientTls({ tls }: EmbeddedNodeConfig): TlsFiles | false {
@@ -24,24 +20,17 @@ export const formatNodeUri = (addresses: readonly string[], config: EmbeddedNode
   formatUri(addresses, toClientTls(config) || null).replace(/%5[BD]/g, decodeURIComponent);
 
 /** Connects a client with the nodes' secret and certificates, unless `options` overrides them. */
-export async function connectTo(
+export function connectTo(
   addresses: readonly string[],
   config: EmbeddedNodeConfig,
   options: ClientOfNode,
 ): Promise<Client> {
   const { clusterName, secrets } = config;
-  const cable = new Cable();
-  const all = { addresses, clusterName, secret: secrets.rw, tls: toClientTls(config), ...options };
-  const client = await connectThrough(cable.wrapDial, all);
-  cableByClient.set(client, cable);
-  return client;
-}
-
-/** @throws TypeError unless the client comes from `connectTo`. */
-export function getCable(client: Client): Cable {
-  const cable = cableByClient.get(client);
-  if (cable !== undefined) return cable;
-  throw new TypeError(
-    'Expected a client from the connect() method of the cluster or one of its nodes',
-  );
+  return connect({
+    addresses,
+    clusterName,
+    secret: secrets.rw,
+    tls: toClientTls(config),
+    ...options,
+  });
 }

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isAbortSignal, optionHint, timerMsMax } from '../../base/index.ts';
 import { parseAdvertisedAddress } from '../../client/discovery/index.ts';
+import { hasPermissionModel } from '../../io/directories/index.ts';
 import {
   type OptionFrontEnd,
   type OptionSpec,
@@ -54,6 +55,7 @@ export function resolveNodeConfig(options: StartNodeOptions): EmbeddedNodeConfig
       'A node with "seed" or "attach" needs the option "data": a directory, or null to keep the data in memory, where it is lost if all nodes stop',
     );
   }
+  checkPermissions(options);
   const advertise =
     config.advertise === undefined ? null : parseAdvertisedAddress(config.advertise);
   return {
@@ -61,6 +63,22 @@ export function resolveNodeConfig(options: StartNodeOptions): EmbeddedNodeConfig
     ...(advertise !== null && { advertise }),
     ...(options.backup === false && { isBackupOff: true }),
   };
+}
+
+/** @throws Error if Node's permission model would make the node fail. */
+function checkPermissions(options: StartNodeOptions): void {
+  if (!hasPermissionModel()) return;
+  const stored = (['data', 'backup'] as const).find((name) => options[name]);
+  if (stored !== undefined) {
+    throw new Error(
+      `Cannot use the option "${stored}" under Node's --permission, which denies the fsync that makes data durable: start doozerd and use connect()`,
+    );
+  }
+  const missing = ['worker', 'net'].filter((scope) => !process.permission.has(scope));
+  if (missing.length > 0) {
+    const flags = missing.map((scope) => `--allow-${scope}`).join(' and ');
+    throw new Error(`Cannot start a node under Node's --permission: add ${flags}`);
+  }
 }
 
 /** Also rejects unknown options: with a misspelt `seed`, for example, the node would bootstrap a separate cluster. */

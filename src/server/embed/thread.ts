@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import { describeOldNode } from '../../base/index.ts';
+import { hasPermissionModel } from '../../io/directories/index.ts';
 import type { MessageToWorker, StartNodesMessage } from './messages.ts';
 
 /** The build replaces this URL with that of the bundled script. */
@@ -20,8 +21,12 @@ export class NodeThread {
     }
     const oldNode = describeOldNode(process.versions);
     if (oldNode !== null) throw new Error(oldNode);
-    // The program's Node options, such as loaders for its own source, do not apply to the worker.
-    this.#worker = new Worker(program, { name: 'doozer', execArgv: [] });
+    // The program's Node options, such as loaders for its own source, do not apply to the worker. Its
+    // permissions must, and a worker has them only if it inherits all options.
+    this.#worker = new Worker(program, {
+      name: 'doozer',
+      ...(!hasPermissionModel() && { execArgv: [] }),
+    });
     this.#loaded = new Promise((resolve) => this.#worker.once('message', resolve));
     this.exited = new Promise((resolve) => {
       this.#worker.once('error', resolve);

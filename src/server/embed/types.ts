@@ -289,8 +289,8 @@ export type RunningCluster = {
   /** Connects a client with the cluster's secret and certificates. */
   readonly connect: (options?: ClientOfNode) => Promise<Client>;
   /**
-   * Cuts a client from one of the `connect` methods off from all nodes, as a network failure would. Its
-   * locks and leases expire, while other clients continue.
+   * Cuts a client off from all nodes, as a network failure would. Its locks and leases expire, while
+   * other clients continue. It may come from any `connect`, including that of `doozer-client`.
    */
   readonly cutOff: (client: Client) => void;
   /** Ends `cutOff`. The client connects again by itself. */

@@ -15,5 +15,6 @@ test('a holder that is cut off loses its lock, and cannot write after it has rec
     first.set('/report', 'old', { guard: lock.guard, timeoutMs: 60_000 }),
   ).rejects.toMatchObject({ code: 'ERR_LOCK_LOST' });
   expect((await first.get('/report')).text()).toBe('new');
-  expect(() => cluster.cutOff({})).toThrow(TypeError);
+  for (const other of [{}, null, undefined])
+    expect(() => cluster.cutOff(other)).toThrow('Expected a client from connect()');
 });

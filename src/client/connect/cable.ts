@@ -1,6 +1,9 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Dial, Socket } from '../../io/interfaces/index.ts';
 
+/** The key is global, because `doozer/node` may get a client of another copy, such as `doozer-client`. */
+const cableKey = Symbol.for('doozer.cable');
+
 /** The network between one client and the nodes, which a test can cut. */
 export class Cable {
   readonly #sockets = new Set<Socket>();
@@ -16,6 +19,10 @@ export class Cable {
       this.#sockets.add(socket);
       return {
         ...socket,
+        close: () => {
+          this.#sockets.delete(socket);
+          socket.close();
+        },
         onClose: (handler) =>
           socket.onClose((reason) => {
             this.#sockets.delete(socket);
@@ -25,6 +32,11 @@ export class Cable {
     },
   });
 
+  /** Lets `getCable` find this cable. */
+  attachTo(client: object): void {
+    Object.defineProperty(client, cableKey, { value: this });
+  }
+
   cut(): void {
     this.#isCut = true;
     for (const socket of [...this.#sockets]) socket.close();
@@ -33,4 +45,13 @@ export class Cable {
   reconnect(): void {
     this.#isCut = false;
   }
+}
+
+/** @throws TypeError unless the client comes from `connect`, in any copy of the library. */
+export function getCable(client: object): Pick<Cable, 'cut' | 'reconnect'> {
+  const cable = (client as { readonly [cableKey]?: Cable } | null)?.[cableKey];
+  if (cable !== undefined) return cable;
+  throw new TypeError(
+    'Expected a client from connect() of the cluster, or of doozer or doozer-client 0.11.0 or later',
+  );
 }
