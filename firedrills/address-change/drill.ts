@@ -87,23 +87,19 @@ class MovingCluster {
     const now = nodeIndexes.map((nodeIndex) => this.at[nodeIndex] ?? '');
     const { tookMs } = await until(`members at ${now.join()}`, withinMs, async () => {
       for (const address of now) {
-        const client = await connect({
+        await using client = await connect({
           addresses: [address],
           onlyThese: true,
           openTimeoutMs: 1000,
         });
-        try {
-          await client.revision({ timeoutMs: 1000 });
-          const id = await client.self();
-          const { voters, addresses, outgoing } = (await client.admin.members()).membership;
-          const advertised = Buffer.from((await client.get(`/ctl/node/${id}/addr`))?.body ?? []);
-          const votes =
-            voters.length === 3 && outgoing === null && voters.some((voter) => voter === id);
-          const isListed = [...addresses].some(([of, at]) => of === id && at === address);
-          if (!votes || !isListed || advertised.toString() !== address) return null;
-        } finally {
-          await client.close();
-        }
+        await client.revision({ timeoutMs: 1000 });
+        const id = await client.self();
+        const { voters, addresses, outgoing } = (await client.admin.members()).membership;
+        const advertised = Buffer.from((await client.get(`/ctl/node/${id}/addr`))?.body ?? []);
+        const votes =
+          voters.length === 3 && outgoing === null && voters.some((voter) => voter === id);
+        const isListed = [...addresses].some(([of, at]) => of === id && at === address);
+        if (!votes || !isListed || advertised.toString() !== address) return null;
       }
       return true;
     });

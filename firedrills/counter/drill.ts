@@ -58,28 +58,20 @@ export async function drill(
 }
 
 async function count(campaign: Campaign, tally: CounterTally, stop: AbortSignal): Promise<void> {
-  const client = await connect({ addresses: campaign.addresses, openTimeoutMs: 30_000 });
-  try {
-    while (!stop.aborted) {
-      try {
-        tally.done((await client.count(path, 1)).value);
-      } catch (error) {
-        tally.failed(error);
-      }
+  await using client = await connect({ addresses: campaign.addresses, openTimeoutMs: 30_000 });
+  while (!stop.aborted) {
+    try {
+      tally.done((await client.count(path, 1)).value);
+    } catch (error) {
+      tally.failed(error);
     }
-  } finally {
-    await client.close();
   }
 }
 
 async function finalCount(addresses: readonly string[]): Promise<number> {
-  const client = await connect({ addresses, openTimeoutMs: 30_000 });
-  try {
-    const { value } = await until('the final count', 30_000, () => client.get(path));
-    return Number(new TextDecoder().decode(value.body));
-  } finally {
-    await client.close();
-  }
+  await using client = await connect({ addresses, openTimeoutMs: 30_000 });
+  const { value } = await until('the final count', 30_000, () => client.get(path));
+  return Number(new TextDecoder().decode(value.body));
 }
 
 function verify(reporter: Reporter, campaign: Campaign, tally: CounterTally, final: number): void {

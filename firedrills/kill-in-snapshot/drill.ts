@@ -100,26 +100,19 @@ async function write(client: Client, writer: Writer, stop: AbortSignal): Promise
 }
 
 async function verify(address: string, writers: readonly Writer[], files: number): Promise<void> {
-  const client = await connectTo(address);
-  try {
-    for (const { path, bytes, sent, acknowledged } of writers) {
-      const file = await client.get(path);
-      const value = file === null ? createValue(0, bytes) : Buffer.from(file.body).toString();
-      const n = Number.parseInt(value, 10);
-      expect(value === createValue(n, bytes), `${path} has the complete value of write ${n}`);
-      expect(
-        n >= acknowledged && n <= sent,
-        `${path} is from ${acknowledged} to ${sent}, not ${n}`,
-      );
-    }
-    for (let n = 0; n < files; n += filesPerDirectory) {
-      const directory = `/bench/group-${String(n / filesPerDirectory).padStart(4, '0')}`;
-      const stat = await client.stat(directory);
-      const count = stat !== null && 'count' in stat ? stat.count : 0;
-      const expected = Math.min(filesPerDirectory, files - n);
-      expect(count === expected, `${directory} has ${expected} files, not ${count}`);
-    }
-  } finally {
-    await client.close();
+  await using client = await connectTo(address);
+  for (const { path, bytes, sent, acknowledged } of writers) {
+    const file = await client.get(path);
+    const value = file === null ? createValue(0, bytes) : Buffer.from(file.body).toString();
+    const n = Number.parseInt(value, 10);
+    expect(value === createValue(n, bytes), `${path} has the complete value of write ${n}`);
+    expect(n >= acknowledged && n <= sent, `${path} is from ${acknowledged} to ${sent}, not ${n}`);
+  }
+  for (let n = 0; n < files; n += filesPerDirectory) {
+    const directory = `/bench/group-${String(n / filesPerDirectory).padStart(4, '0')}`;
+    const stat = await client.stat(directory);
+    const count = stat !== null && 'count' in stat ? stat.count : 0;
+    const expected = Math.min(filesPerDirectory, files - n);
+    expect(count === expected, `${directory} has ${expected} files, not ${count}`);
   }
 }

@@ -51,19 +51,15 @@ export class Shop {
 
   /** Starts as a new instance would: with a connection, a registration, a lock, a file and a watch. */
   async #runRound(): Promise<void> {
-    const client = await connect({ ...this.#account, openTimeoutMs: timeoutMs });
-    try {
-      const signal = AbortSignal.timeout(timeoutMs);
-      await client.register('shop', { address: '127.0.0.1', port: 8080 }, { signal });
-      const lock = await client.lock('/shop/checkout', { signal });
-      const path = `/shop/orders/${this.rounds}`;
-      const revision = await client.set(path, 'paid', { timeoutMs });
-      const event = await client.wait(path, revision, { signal });
-      expect(event.revision === revision, 'the wait reports the write');
-      await client.delete(path, { timeoutMs });
-      await lock.release();
-    } finally {
-      await client.close();
-    }
+    await using client = await connect({ ...this.#account, openTimeoutMs: timeoutMs });
+    const signal = AbortSignal.timeout(timeoutMs);
+    await client.register('shop', { address: '127.0.0.1', port: 8080 }, { signal });
+    const lock = await client.lock('/shop/checkout', { signal });
+    const path = `/shop/orders/${this.rounds}`;
+    const revision = await client.set(path, 'paid', { timeoutMs });
+    const event = await client.wait(path, revision, { signal });
+    expect(event.revision === revision, 'the wait reports the write');
+    await client.delete(path, { timeoutMs });
+    await lock.release();
   }
 }

@@ -39,18 +39,14 @@ const dataDirectory = (scratch: Scratch, nodeIndex: number): string =>
   join(scratch.folder, `data-${nodeIndex}`);
 
 async function faults(campaign: Campaign): Promise<void> {
-  const client = await connect({ addresses: campaign.addresses });
-  try {
-    for (
-      let nodeIndex = campaign.random.below(voters);
-      !campaign.isOver;
-      nodeIndex = (nodeIndex + 1) % voters
-    ) {
-      await rollBack(campaign, client, nodeIndex);
-      await killAnother(campaign, client, nodeIndex);
-    }
-  } finally {
-    await client.close();
+  await using client = await connect({ addresses: campaign.addresses });
+  for (
+    let nodeIndex = campaign.random.below(voters);
+    !campaign.isOver;
+    nodeIndex = (nodeIndex + 1) % voters
+  ) {
+    await rollBack(campaign, client, nodeIndex);
+    await killAnother(campaign, client, nodeIndex);
   }
 }
 

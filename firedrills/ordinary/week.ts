@@ -150,8 +150,7 @@ export class Week {
   #collectLines(): void {
     const { machines, outdated } = this.#deployment;
     for (const host of machines.filter(({ name }) => name !== 'store')) {
-      const read = this.#readLogs.get(host) ?? followLines(host.logFile);
-      this.#readLogs.set(host, read);
+      const read = this.#readLogs.getOrInsertComputed(host, () => followLines(host.logFile));
       const lines = read().filter((line) => !line.startsWith('--- '));
       if (!outdated.has(host)) this.#lines.push(...lines.map((line) => `${host.name}: ${line}`));
     }

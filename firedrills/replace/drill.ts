@@ -41,22 +41,18 @@ export function drill(
 }
 
 async function faults(campaign: Campaign): Promise<void> {
-  const client = await connect({ addresses: campaign.addresses });
-  try {
-    let next = voters;
-    for (let round = 0; !campaign.isOver; round++) {
-      // Alternate between a new node that fills an empty slot, and a spare that takes over
-      // immediately.
-      const withSpare = round % 2 === 1;
-      if (withSpare) await attachEmptyNode(campaign, client, next++);
-      await loseVoter(campaign, client);
-      if (!withSpare) await attachEmptyNode(campaign, client, next++);
-      const tookMs = await waitForVoters(campaign, client, voters);
-      campaign.reporter.log(`three voters again after another ${tookMs} ms`);
-      await campaign.sleep(0, 500);
-    }
-  } finally {
-    await client.close();
+  await using client = await connect({ addresses: campaign.addresses });
+  let next = voters;
+  for (let round = 0; !campaign.isOver; round++) {
+    // Alternate between a new node that fills an empty slot, and a spare that takes over
+    // immediately.
+    const withSpare = round % 2 === 1;
+    if (withSpare) await attachEmptyNode(campaign, client, next++);
+    await loseVoter(campaign, client);
+    if (!withSpare) await attachEmptyNode(campaign, client, next++);
+    const tookMs = await waitForVoters(campaign, client, voters);
+    campaign.reporter.log(`three voters again after another ${tookMs} ms`);
+    await campaign.sleep(0, 500);
   }
 }
 

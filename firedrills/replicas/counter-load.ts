@@ -32,12 +32,8 @@ export class CounterLoad {
       ...this.#replicas.map((address) => ({ addresses: this.#members, prefer: [address] })),
     ];
     this.#running = clients.map(async (options) => {
-      const client = await connect({ ...options, openTimeoutMs });
-      try {
-        while (!this.#stop.signal.aborted) await this.#step(client);
-      } finally {
-        await client.close();
-      }
+      await using client = await connect({ ...options, openTimeoutMs });
+      while (!this.#stop.signal.aborted) await this.#step(client);
     });
   }
 

@@ -153,13 +153,7 @@ function runOnBoth(
 }
 
 /** The members that serve in one run, for which the other run waits. */
-function createReport() {
-  let resolve: (names: readonly string[]) => void = () => {};
-  const promise = new Promise<readonly string[]>((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
-}
+const createReport = () => Promise.withResolvers<readonly string[]>();
 
 function formatTranscript(steps: readonly Step[], etcd: Run, doozer: Run): string {
   const formatRow = (title: string, select: (run: Run) => string | undefined): string => {

@@ -87,17 +87,13 @@ export class DrillCluster {
     action: (client: Client) => Promise<T>,
   ): Promise<T> {
     const addresses = nodeIndexes.map((nodeIndex) => this.address(nodeIndex));
-    const client = await connect({
+    await using client = await connect({
       addresses,
       onlyThese: true,
       sessionLengthMs: null,
       openTimeoutMs,
     });
-    try {
-      return await action(client);
-    } finally {
-      await client.close();
-    }
+    return await action(client);
   }
 
   async get(nodeIndexes: readonly number[], path: string): Promise<string> {
@@ -172,20 +168,16 @@ export class DrillCluster {
 
   /** Returns the index of the leader. */
   async leader(nodeIndexes: readonly number[]): Promise<number> {
-    const client = await connect({
+    await using client = await connect({
       addresses: nodeIndexes.map((nodeIndex) => this.address(nodeIndex)),
     });
-    try {
-      const { value } = await until('a leader', 30_000, async () => {
-        const { leader } = await client.admin.status();
-        const { membership } = await client.admin.members();
-        const address = leader === null ? undefined : membership.addresses.get(leader);
-        const nodeIndex = this.addresses.indexOf(address ?? '');
-        return nodeIndex < 0 ? null : nodeIndex;
-      });
-      return value;
-    } finally {
-      await client.close();
-    }
+    const { value } = await until('a leader', 30_000, async () => {
+      const { leader } = await client.admin.status();
+      const { membership } = await client.admin.members();
+      const address = leader === null ? undefined : membership.addresses.get(leader);
+      const nodeIndex = this.addresses.indexOf(address ?? '');
+      return nodeIndex < 0 ? null : nodeIndex;
+    });
+    return value;
   }
 }

@@ -52,11 +52,7 @@ export class StalenessChecker {
   }
 
   onReceive(node: NodeId, from: NodeId, localMs: number): void {
-    let heard = this.#lastContactMsByNode.get(node);
-    if (heard === undefined) {
-      heard = new Map();
-      this.#lastContactMsByNode.set(node, heard);
-    }
+    const heard = this.#lastContactMsByNode.getOrInsert(node, new Map());
     heard.set(from, localMs);
   }
 

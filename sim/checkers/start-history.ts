@@ -106,8 +106,7 @@ export class StartHistory {
   onReceive(by: NodeId, from: NodeId): void {
     const instanceId = this.#latestInstanceByNode.get(from);
     if (instanceId === undefined) return;
-    const known = this.#peerContactsByNode.get(by) ?? new Map<NodeId, PeerContact>();
-    this.#peerContactsByNode.set(by, known);
+    const known = this.#peerContactsByNode.getOrInsert(by, new Map<NodeId, PeerContact>());
     const heard = known.get(from);
     if (heard?.instanceId === instanceId) heard.lastContactMs = this.#now();
     else known.set(from, { instanceId, firstContactMs: this.#now(), lastContactMs: this.#now() });

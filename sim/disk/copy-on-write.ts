@@ -53,8 +53,10 @@ export class CopyOnWriteSpace {
   }
 
   #getSpace(file: FileImage): UnsharedSpace {
-    const space = this.#unshared.get(file) ?? { sectors: new Set(), reservedBytes: 0 };
-    this.#unshared.set(file, space);
+    const space = this.#unshared.getOrInsertComputed(file, () => ({
+      sectors: new Set(),
+      reservedBytes: 0,
+    }));
     return space;
   }
 }

@@ -155,8 +155,7 @@ export class SimNet extends Network {
   }
 
   #createEndpoint(process: SimProcess, kind: WireKind, from: string, to: string): Endpoint {
-    const ends = this.#endpointsByProcess.get(process) ?? new Set();
-    this.#endpointsByProcess.set(process, ends);
+    const ends = this.#endpointsByProcess.getOrInsert(process, new Set());
     const end = new Endpoint({
       network: this,
       route: this.getRoute(from, to),

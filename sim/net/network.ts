@@ -181,11 +181,7 @@ export class Network {
 
   getRoute(from: string, to: string): NetworkRoute {
     const name = `${from} ${to}`;
-    let route = this.#routes.get(name);
-    if (route === undefined) {
-      route = new NetworkRoute(this, from, to);
-      this.#routes.set(name, route);
-    }
+    const route = this.#routes.getOrInsertComputed(name, () => new NetworkRoute(this, from, to));
     return route;
   }
 

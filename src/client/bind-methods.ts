@@ -20,8 +20,9 @@ export function bindMethods(handle: object, names?: readonly string[]): void {
 const methodNamesByPrototype = new WeakMap<object, readonly PropertyKey[]>();
 
 function getMethodNames(prototype: object): readonly PropertyKey[] {
-  const names = methodNamesByPrototype.get(prototype) ?? listMethodNames(prototype);
-  methodNamesByPrototype.set(prototype, names);
+  const names = methodNamesByPrototype.getOrInsertComputed(prototype, () =>
+    listMethodNames(prototype),
+  );
   return names;
 }
 

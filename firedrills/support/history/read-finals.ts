@@ -33,7 +33,7 @@ export async function readFinalState(
 ): Promise<FinalState> {
   let last: unknown = null;
   for (let i = 0; i < attempts; i++) {
-    const client = await connect({ addresses: [address], openTimeoutMs: 10_000 });
+    await using client = await connect({ addresses: [address], openTimeoutMs: 10_000 });
     try {
       // The library may fail over to another node, which invalidates the attempt.
       const node = await client.self();
@@ -48,8 +48,6 @@ export async function readFinalState(
       last = new Error('another node responded');
     } catch (error) {
       last = error;
-    } finally {
-      await client.close();
     }
   }
   const reason = last instanceof Error ? last.message : String(last);

@@ -18,13 +18,9 @@ export function readLineFile(path: string): Readonly<Record<string, unknown>> | 
 
 /** Resolves when the value is durable. */
 export async function writeLineFile(path: string, value: object): Promise<void> {
-  const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
-  try {
-    await file.writeFile(`${JSON.stringify(value)}\n`.padEnd(lineBytes));
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
+  await file.writeFile(`${JSON.stringify(value)}\n`.padEnd(lineBytes));
+  await file.sync();
 }
 
 export const toStrings = (value: unknown): readonly string[] =>

@@ -120,8 +120,10 @@ export class JoinLimiter {
     signal: AbortSignal | undefined,
     join: () => Promise<T>,
   ): Promise<T> {
-    const line = this.#queuesByDirectory.get(directory) ?? { activeCount: 0, waiters: new Set() };
-    this.#queuesByDirectory.set(directory, line);
+    const line = this.#queuesByDirectory.getOrInsertComputed(directory, () => ({
+      activeCount: 0,
+      waiters: new Set(),
+    }));
     if (line.activeCount < concurrentMax) line.activeCount++;
     else await waitForAdmission(line, directory, signal);
     try {

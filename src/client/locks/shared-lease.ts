@@ -41,8 +41,10 @@ export async function createEntry(
   // JavaScript callers can pass a plain lease id. Other processes may have entries on that lease
   // too, so orphaned entries cannot be identified.
   if (typeof lease !== 'object') return client.createNumbered(prefix, body, { lease });
-  const entries = entriesByLease.get(lease) ?? { pathsInUse: new Set(), pendingCreates: new Set() };
-  entriesByLease.set(lease, entries);
+  const entries = entriesByLease.getOrInsertComputed(lease, () => ({
+    pathsInUse: new Set(),
+    pendingCreates: new Set(),
+  }));
   const afterRevision = client.highestSeenRevision();
   const creating = client.createNumbered(prefix, body, { lease }).then((file) => {
     entries.pathsInUse.add(file.path);

@@ -146,11 +146,7 @@ async function syncDirectory(path: string): Promise<void> {
   // Windows rejects this with EPERM. NTFS journals changes to directories.
   if (process.platform === 'win32') return;
   await withDiskErrors('sync directory', path, async () => {
-    const directory = await open(path, 'r');
-    try {
-      await directory.sync();
-    } finally {
-      await directory.close();
-    }
+    await using directory = await open(path, 'r');
+    await directory.sync();
   });
 }

@@ -272,13 +272,9 @@ type LockFileState = { readonly text: string; readonly changeSignature: string }
  */
 async function readLockFile(path: string): Promise<LockFileState | null> {
   try {
-    const file = await open(path, 'r');
-    try {
-      const { mtimeNs, ino } = await file.stat({ bigint: true });
-      return { text: await file.readFile('utf8'), changeSignature: `${ino} ${mtimeNs}` };
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, 'r');
+    const { mtimeNs, ino } = await file.stat({ bigint: true });
+    return { text: await file.readFile('utf8'), changeSignature: `${ino} ${mtimeNs}` };
   } catch (error) {
     if (isGone(error)) return null;
     throw error;

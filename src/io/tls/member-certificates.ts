@@ -69,12 +69,11 @@ export class MemberCertificates {
   }
 
   #refresh(address: string): Promise<void> {
-    const pending =
-      this.#pendingByAddress.get(address) ??
+    const pending = this.#pendingByAddress.getOrInsertComputed(address, () =>
       this.#readCertificateAt(address)
         .then((leaf) => void (leaf && this.#subjectByAddress.set(address, getSubject(leaf))))
-        .finally(() => this.#pendingByAddress.delete(address));
-    this.#pendingByAddress.set(address, pending);
+        .finally(() => this.#pendingByAddress.delete(address)),
+    );
     return pending;
   }
 

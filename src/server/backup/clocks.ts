@@ -36,8 +36,11 @@ export function estimateClockPairs(
     { readonly clusterMs: number; readonly offsets: number[]; readonly backlog: number[] }
   >();
   for (const entry of entries) {
-    const term = terms.get(entry.term) ?? { clusterMs: entry.time, offsets: [], backlog: [] };
-    terms.set(entry.term, term);
+    const term = terms.getOrInsertComputed(entry.term, () => ({
+      clusterMs: entry.time,
+      offsets: [],
+      backlog: [],
+    }));
     const seconds = entry.kind === 'command' ? decodeEnvelope(entry.bytes).wallSeconds : 0;
     const samples = entry.time - term.clusterMs < backlogMs ? term.backlog : term.offsets;
     if (seconds > 0) samples.push((seconds + 0.5) * secondMs - entry.time);

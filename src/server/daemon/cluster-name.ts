@@ -24,16 +24,12 @@ export async function findClusterName(
           .catch(() => null);
   if (identity !== null) return identity.clusterName;
   if (attach.length === 0) return clusterName;
-  const client = await connectByRoutes((address) => peers.listRoutes(address, 'client'), {
+  await using client = await connectByRoutes((address) => peers.listRoutes(address, 'client'), {
     addresses: attach,
     secret: secrets.rw,
     client: 'doozerd',
     sessionLengthMs: null,
   });
-  try {
-    const file = await client.get(clusterNameFile);
-    return file === null ? clusterName : decodeUtf8(file.body);
-  } finally {
-    await client.close();
-  }
+  const file = await client.get(clusterNameFile);
+  return file === null ? clusterName : decodeUtf8(file.body);
 }

@@ -51,9 +51,9 @@ export const getLookupAllowanceMs = (): number =>
 async function lookUpAddress(address: string): Promise<string[]> {
   const host = stripHostBrackets(getAddressHost(address));
   if (isIP(host) !== 0 || host === '') return [address];
-  const pending =
-    pendingByHost.get(host) ?? lookUpHost(host).finally(() => pendingByHost.delete(host));
-  pendingByHost.set(host, pending);
+  const pending = pendingByHost.getOrInsertComputed(host, () =>
+    lookUpHost(host).finally(() => pendingByHost.delete(host)),
+  );
   const timeoutMs = lookupTimeoutMs + getLookupAllowanceMs();
   const ips = await Promise.race([pending, setTimeout(timeoutMs, [], { ref: false })]);
   return ips.map((ip) => formatHostPort(ip, getAddressPort(address)));

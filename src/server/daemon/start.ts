@@ -303,9 +303,8 @@ class RunningDaemon implements Daemon {
   /** Ends the current instance, or its start. Aborted without a stop if the address has changed. */
   #instanceController = new AbortController();
   #pendingStop: Promise<void> | null = null;
-  #resolveStopped!: () => void;
-  #rejectStopped!: (error: unknown) => void;
-  readonly stopped: Promise<void>;
+  readonly #outcome = Promise.withResolvers<void>();
+  readonly stopped: Promise<void> = this.#outcome.promise;
 
   constructor(
     options: BudgetedOptions,
@@ -335,10 +334,6 @@ class RunningDaemon implements Daemon {
     this.#etcdEndpoints = etcdEndpoints;
     this.#portBinder = portBinder;
     this.#copier = this.#createCopier(options);
-    this.stopped = new Promise((resolve, reject) => {
-      this.#resolveStopped = resolve;
-      this.#rejectStopped = reject;
-    });
     this.stopped.catch(() => {});
   }
 
@@ -469,7 +464,7 @@ class RunningDaemon implements Daemon {
     // That instance may have started a new web view.
     this.#web?.stop();
     this.#logger.info({ address: this.address }, 'stopped');
-    this.#resolveStopped();
+    this.#outcome.resolve();
   }
 
   /** Allows the web view's pages to call this node, whichever port the web view uses. */
@@ -588,7 +583,7 @@ class RunningDaemon implements Daemon {
     try {
       for (;;) {
         const end = await instance.ended;
-        if (end.kind === 'stopped' && end.failure) return this.#rejectStopped(end.failure);
+        if (end.kind === 'stopped' && end.failure) return this.#outcome.reject(end.failure);
         if (this.#stopController.signal.aborted) return;
         this.#web?.stop();
         const formerId = instance.node.status().id;
@@ -604,7 +599,7 @@ class RunningDaemon implements Daemon {
         this.#web = await this.#startWeb(instance);
       }
     } catch (error) {
-      if (!this.#stopController.signal.aborted) this.#rejectStopped(await this.#explain(error));
+      if (!this.#stopController.signal.aborted) this.#outcome.reject(await this.#explain(error));
     }
   }
 

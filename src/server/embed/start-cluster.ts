@@ -154,14 +154,13 @@ async function waitForVoters(
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs;
   const isVoter = async ({ address, id }: ClusterMember): Promise<boolean> => {
-    const client = await connectTo([address], config, { onlyThese: true, openTimeoutMs: 500 });
-    try {
-      await client.revision({ timeoutMs: 500 });
-      const { outgoing, voters } = (await client.admin.members()).membership;
-      return outgoing === null && voters.some((voter) => voter === id);
-    } finally {
-      await client.close();
-    }
+    await using client = await connectTo([address], config, {
+      onlyThese: true,
+      openTimeoutMs: 500,
+    });
+    await client.revision({ timeoutMs: 500 });
+    const { outgoing, voters } = (await client.admin.members()).membership;
+    return outgoing === null && voters.some((voter) => voter === id);
   };
   while (isComplete()) {
     const states = await Promise.all(nodes.map((node) => isVoter(node).catch(() => false)));

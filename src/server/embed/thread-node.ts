@@ -37,14 +37,8 @@ export class ThreadNode implements RunningNode {
   ) {
     this.#config = config;
     this.#send = (message) => port.postMessage(message);
-    let ready = () => {};
-    let end = (_: Error | null) => {};
-    const isReady = new Promise<void>((resolve) => {
-      ready = resolve;
-    });
-    const hasEnded = new Promise<Error | null>((resolve) => {
-      end = resolve;
-    });
+    const { promise: isReady, resolve: ready } = Promise.withResolvers<void>();
+    const { promise: hasEnded, resolve: end } = Promise.withResolvers<Error | null>();
     this.ended = hasEnded.then(async (error) => {
       port.close();
       await afterExit();

@@ -24,19 +24,14 @@ export class InstanceShell {
   #storeUpdates: Promise<void> = Promise.resolve();
   #ending: Promise<void> | null = null;
   #isClosed = false;
-  #resolveEnded!: (end: InstanceEnd) => void;
-  #rejectEnded!: (error: unknown) => void;
+  readonly #outcome = Promise.withResolvers<InstanceEnd>();
   /** Resolves once the instance has ended and closed its resources. Rejects on a fatal error. */
-  readonly ended: Promise<InstanceEnd>;
+  readonly ended: Promise<InstanceEnd> = this.#outcome.promise;
   /** Aborted by `abort`, a halt or the shutdown of the process. Cancels queries of other nodes. */
   readonly signal: AbortSignal = this.#lifetime.signal;
 
   constructor(store: Pick<NodeStore, 'stop'>, shutdownSignal: AbortSignal) {
     this.#store = store;
-    this.ended = new Promise((resolve, reject) => {
-      this.#resolveEnded = resolve;
-      this.#rejectEnded = reject;
-    });
     this.ended.catch(() => {});
     forwardAbort(this.#lifetime, shutdownSignal);
   }
@@ -100,14 +95,14 @@ export class InstanceShell {
 
   /** Rejects `ended` and stops nothing. For a start in progress, which then closes the instance. */
   fail(error: unknown): void {
-    this.#rejectEnded(error);
+    this.#outcome.reject(error);
   }
 
   /** Halts after a disk failure or a broken invariant. The node must not acknowledge anything further. */
   readonly halt = (error: unknown): void => {
     for (const listener of this.#haltListeners) listener();
     for (const task of this.#tasks) task.stop();
-    this.#rejectEnded(error);
+    this.#outcome.reject(error);
     this.#lifetime.abort(error);
   };
 
@@ -117,10 +112,10 @@ export class InstanceShell {
       await this.closeAllButStore();
       await prepareNext?.();
       await this.#store.stop();
-      if (outcome instanceof Error) this.#rejectEnded(outcome);
-      else this.#resolveEnded(failure === null ? outcome : { kind: 'stopped', failure });
+      if (outcome instanceof Error) this.#outcome.reject(outcome);
+      else this.#outcome.resolve(failure === null ? outcome : { kind: 'stopped', failure });
     } catch (error) {
-      this.#rejectEnded(error);
+      this.#outcome.reject(error);
     }
   }
 }

@@ -77,14 +77,10 @@ async function copyUntil(
   } catch {
     // Most file systems do not support reflinks.
   }
-  const target = await open(to, 'w', 0o600);
-  try {
-    for await (const chunk of createReadStream(from, { highWaterMark: limits.keptPackBytes })) {
-      if (performance.now() >= endMs) return;
-      await target.writeFile(chunk as Buffer);
-    }
-  } finally {
-    await target.close();
+  await using target = await open(to, 'w', 0o600);
+  for await (const chunk of createReadStream(from, { highWaterMark: limits.keptPackBytes })) {
+    if (performance.now() >= endMs) return;
+    await target.writeFile(chunk as Buffer);
   }
 }
 

@@ -56,8 +56,7 @@ export async function loadSave(
     let fileOffset = 0;
     for (const [partIndex, part] of parts.entries()) {
       const [pack, , bytes] = part;
-      const parts = partsByPack.get(pack) ?? [];
-      partsByPack.set(pack, parts);
+      const parts = partsByPack.getOrInsert(pack, []);
       parts.push({ fileIndex, part, fileOffset, partIndex });
       fileOffset += bytes;
     }

@@ -76,18 +76,14 @@ async function isSaved(
   // Check the size first: earlier releases could save a truncated copy under the file's stamp.
   if (lengths.reduce((sum, length) => sum + length, 0) !== bytes) return false;
   if (stamp !== '' && stamp === entry.stamp) return true;
-  const file = await open(joinRawPath(root, path), 'r');
-  try {
-    let position = 0;
-    for (const [i, length] of lengths.entries()) {
-      const part = await readHandleFully(file, new Uint8Array(length), position);
-      if (hashPart(part) !== entry.sums[i]) return false;
-      position += length;
-    }
-    return true;
-  } finally {
-    await file.close();
+  await using file = await open(joinRawPath(root, path), 'r');
+  let position = 0;
+  for (const [i, length] of lengths.entries()) {
+    const part = await readHandleFully(file, new Uint8Array(length), position);
+    if (hashPart(part) !== entry.sums[i]) return false;
+    position += length;
   }
+  return true;
 }
 
 /**

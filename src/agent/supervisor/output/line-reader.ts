@@ -93,8 +93,7 @@ export class OutputLineReader {
       if (bytes.length < length) break;
     }
     if (bytes.length === 0 || bytes.length === limits.runLineBytesMax) return bytes;
-    const sinceMs = this.#partialLineSinceMs.get(stream) ?? performance.now();
-    this.#partialLineSinceMs.set(stream, sinceMs);
+    const sinceMs = this.#partialLineSinceMs.getOrInsertComputed(stream, () => performance.now());
     const isOld = mayExpire && performance.now() - sinceMs >= limits.runLineWaitMs;
     return isOld ? bytes : Buffer.alloc(0);
   }

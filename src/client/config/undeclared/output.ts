@@ -31,8 +31,7 @@ export class Output<Value> {
     const place = this.locate(part);
     const [own, others] = [place.findIn(this.value), place.findIn(other.value)];
     if (!isObject(own) || !isObject(others)) return !Object.is(own, others);
-    const differences = this.#differences.get(other) ?? new Map<Part, boolean>();
-    this.#differences.set(other, differences);
+    const differences = this.#differences.getOrInsert(other, new Map<Part, boolean>());
     return cache(differences, place, () => this.#describe(place) !== describe(others));
   }
 
@@ -49,8 +48,7 @@ export class Output<Value> {
 }
 
 function cache<Item>(items: Map<Part, Item>, place: Part, create: () => Item): Item {
-  const item = items.get(place) ?? create();
-  items.set(place, item);
+  const item = items.getOrInsertComputed(place, create);
   return item;
 }
 

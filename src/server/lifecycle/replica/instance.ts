@@ -37,8 +37,7 @@ export class ReplicaInstance {
   readonly node: Replica;
   readonly server: Server;
   #lineage: Lineage | null;
-  #onStateLoaded!: () => void;
-  readonly #stateLoaded: Promise<void>;
+  readonly #stateLoaded = Promise.withResolvers<void>();
   /** See `InstanceShell.ended`. */
   readonly ended: Promise<InstanceEnd>;
 
@@ -50,9 +49,6 @@ export class ReplicaInstance {
     const shell = new InstanceShell(store, deps.shutdownSignal);
     this.#shell = shell;
     this.ended = shell.ended;
-    this.#stateLoaded = new Promise((resolve) => {
-      this.#onStateLoaded = resolve;
-    });
     const { address, logger, options, env } = deps;
     const { clock, random } = env;
     const replicaPrng = createPrng(random.seed());
@@ -158,11 +154,11 @@ export class ReplicaInstance {
   async #start(): Promise<void> {
     const { address, logger, options } = this.#deps;
     const { signal } = this.#shell;
-    onAbort(signal, this.#onStateLoaded);
+    onAbort(signal, this.#stateLoaded.resolve);
     const replayed = this.#waitForReplay();
     this.node.start();
-    await Promise.race([Promise.all([this.#stateLoaded, replayed]), this.ended]);
-    offAbort(signal, this.#onStateLoaded);
+    await Promise.race([Promise.all([this.#stateLoaded.promise, replayed]), this.ended]);
+    offAbort(signal, this.#stateLoaded.resolve);
     if (this.#shell.isEnding || signal.aborted) return;
     await this.#common.listener.start();
     const data = options.dataDirectory ?? 'none';
@@ -206,7 +202,7 @@ export class ReplicaInstance {
 
   #recordLineage(lineage: Lineage): void {
     this.#lineage = lineage;
-    this.#onStateLoaded();
+    this.#stateLoaded.resolve();
     // The first snapshot may be old. A stored lineage tells the next start that the rest has arrived.
     if (this.#store.lineage !== null) this.#saveLineage(lineage);
     else this.node.waitForLocalRead(rootPath, false, () => this.#saveLineage(lineage));

@@ -93,8 +93,10 @@ export class SourceSelector {
   }
 
   #getState(address: string): SourceState {
-    const known = this.#states.get(address) ?? { failedAtMs: null, isLeader: false };
-    this.#states.set(address, known);
+    const known = this.#states.getOrInsertComputed(address, () => ({
+      failedAtMs: null,
+      isLeader: false,
+    }));
     return known;
   }
 }
