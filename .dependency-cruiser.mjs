@@ -79,6 +79,12 @@ const commonRules = [
     { dependencyTypes: ['core'], pathNot: '^(node:)?(crypto|zlib)$' },
   ),
   rule(
+    'portable-modules-use-no-node-modules',
+    'A portable module also runs in a browser: pass in whatever needs a machine.',
+    { path: modulesOfKind('portable').map(filesOf) },
+    { dependencyTypes: ['core'] },
+  ),
+  rule(
     'client-speaks-client-protocol-only',
     'The client library must not import the peer codecs, which depend on the Raft types.',
     { path: '^src/client/' },

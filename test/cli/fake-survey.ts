@@ -1,11 +1,11 @@
 // Fake health responses for a three-node cluster.
 import { logIndex, nodeId, revision, term } from '../../src/base/index.ts';
+import type { Health } from '../../src/client/index.ts';
 import {
   type ClockOffset,
   type NodeResponse,
   toSurvey,
-} from '../../src/cli/doozer/status/survey.ts';
-import type { Health } from '../../src/client/index.ts';
+} from '../../src/operations/status/survey.ts';
 
 export const idA = nodeId('AAAAAAAAAAAAAAAA');
 export const idB = nodeId('ABAAAAAAAAAAAAAA');

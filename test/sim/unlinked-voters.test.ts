@@ -1,6 +1,6 @@
 // @slow
 import { expect, test } from 'vitest';
-import { summariseCluster } from '../../src/cli/doozer/status/cluster-status.ts';
+import { summariseCluster } from '../../src/operations/status/cluster-status.ts';
 import { pickColumns } from '../support/scale.ts';
 import { ScriptedFleet } from './scripted-fleet.ts';
 

@@ -2,13 +2,13 @@
 //
 // Kinds: `pure` (no I/O and no waiting), `types` (interfaces only), `ported` (asynchronous, but does I/O only through
 // io/interfaces, so that it runs in the simulator), `system` (uses the disk, sockets or the clock directly),
-// `browser` (is bundled for the browser, and has its own tsconfig.json).
+// `portable` (uses only what both Node and a browser have), `browser` (is bundled for the browser, and has its own tsconfig.json).
 //
 // .dependency-cruiser.mjs and oxlint.config.mjs derive their rules from this table.
 
 /**
  * @type {Readonly<Record<string, {
- *   readonly kind: 'pure' | 'types' | 'ported' | 'system' | 'browser',
+ *   readonly kind: 'pure' | 'types' | 'ported' | 'portable' | 'system' | 'browser',
  *   readonly may: readonly string[],
  *   readonly npm: readonly string[],
  * }>>}
@@ -61,19 +61,20 @@ export const modules = {
   'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web/listener', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
   'server/embed':           { kind: 'system', may: ['base', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
   'agent/run-state':        { kind: 'pure',   may: ['base'], npm: [] },
-  'agent/run-loop':         { kind: 'ported', may: ['base', 'io/async', 'agent/run-state'], npm: [] },
+  'agent/run-loop':         { kind: 'ported', may: ['base', 'io/async', 'client', 'agent/run-state'], npm: [] },
+  operations:               { kind: 'portable', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/undo', 'protocol', 'client', 'agent/run-state', 'agent/run-loop'], npm: [] },
   'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'core/secrets', 'agent/run-state', 'agent/run-loop', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
   'agent/supervisor':       { kind: 'system', may: ['base', 'core/services', 'core/secrets', 'io/interfaces', 'io/async', 'io/directories', 'agent/run-state', 'agent/run-loop'], npm: ['koffi'] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   'agent/mirror':           { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'client', 'client/connect'], npm: [] },
-  'cli/kit':                { kind: 'system', may: ['base', 'core/paths', 'core/secrets', 'protocol', 'io/directories', 'client', 'client/discovery', 'server/backup', 'agent/supervisor'], npm: ['chrono-node', 'commander', 'koffi'] },
+  'cli/kit':                { kind: 'system', may: ['base', 'core/paths', 'core/secrets', 'protocol', 'io/directories', 'client', 'client/discovery', 'server/backup', 'agent/supervisor', 'operations'], npm: ['chrono-node', 'commander', 'koffi'] },
   'cli/node-settings':      { kind: 'system', may: ['base', 'core/secrets', 'core/documents', 'io/system', 'client/discovery', 'server/daemon', 'cli/kit'], npm: ['yaml'] },
   'cli/doozer-etcd':        { kind: 'system', may: ['base', 'core/documents', 'core/tree', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'client/discovery', 'server/daemon', 'agent/mirror', 'cli/kit', 'cli/node-settings'], npm: ['commander', 'koffi'] },
   'cli/doozerd':            { kind: 'system', may: ['base', 'core/paths', 'core/tree', 'io/interfaces', 'io/system', 'io/tls', 'io/x509', 'client/discovery', 'server/daemon', 'cli/kit', 'cli/node-settings', 'cli/doozer-etcd'], npm: ['commander'] },
-  'cli/doozer':             { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway', 'agent/mirror', 'cli/kit', 'cli/node-settings', 'cli/doozerd'], npm: ['commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml'] },
+  'cli/doozer':             { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway', 'agent/mirror', 'cli/kit', 'cli/node-settings', 'cli/doozerd', 'operations'], npm: ['commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml'] },
   cli:                      { kind: 'system', may: ['base', 'io/directories', 'cli/kit', 'cli/doozerd', 'cli/doozer'], npm: [] },
-  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'server/api/web'], npm: ['@bufbuild/protobuf', 'preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
+  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'core/undo', 'protocol', 'io/interfaces', 'client', 'server/api/web', 'operations'], npm: ['@bufbuild/protobuf', 'preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
 };
 
 /** The top-level directories of src/, each with the other areas that it may import. */
@@ -85,8 +86,9 @@ export const areas = {
   client: ['base', 'core', 'protocol', 'io'],
   server: ['base', 'core', 'protocol', 'io', 'client'],
   agent: ['base', 'core', 'protocol', 'io', 'client'],
-  cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
-  web: ['base', 'core', 'server'],
+  operations: ['base', 'core', 'protocol', 'client', 'agent'],
+  cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent', 'operations'],
+  web: ['base', 'core', 'protocol', 'io', 'client', 'server', 'operations'],
 };
 
 const names = Object.keys(modules);

@@ -11,7 +11,6 @@ export type { RegisterPlan } from './keep-registered.ts';
 export { keepRegistered } from './keep-registered.ts';
 export type { CheckSchedule, ScheduledCheck } from './monitor-health.ts';
 export { monitorHealth } from './monitor-health.ts';
-export { readUnsavedRun, runPaths } from './run-files.ts';
 export type { SingletonLockOptions } from './singleton-lock.ts';
 export { SingletonLock } from './singleton-lock.ts';
 export { type ClusterOptions, stayConnected } from './stay-connected.ts';

@@ -17,10 +17,9 @@ import {
   singletonId,
 } from '../../core/services/index.ts';
 import { followOwnAddress, identifyMachineAt } from '../../io/system/index.ts';
-import type { ClusterSnapshot } from '../run-loop/index.ts';
+import { type ClusterSnapshot, readRunFiles, runPaths, statusLength } from '../run-loop/index.ts';
 import { type InstanceHealth, type Lease, mayResumeLock } from '../run-state/index.ts';
 import { resolveAddress } from './address.ts';
-import { readRunFiles, runPaths, statusLength } from './run-files.ts';
 import { type ClusterOptions, stayConnected } from './stay-connected.ts';
 
 /** Options for a program that runs on only one of several machines. */

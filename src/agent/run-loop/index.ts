@@ -17,6 +17,7 @@ export type {
 } from './kept-data.ts';
 export type { StoredOptions } from './previous-options.ts';
 export { toDataSource } from './previous-options.ts';
+export { readRunFiles, readUnsavedRun, runPaths, statusLength } from './run-files.ts';
 export type { ProgramControl, ProgramEvent } from './run-loop.ts';
 export { RunLoop } from './run-loop.ts';
 export type { ClusterSnapshot } from './run-records.ts';

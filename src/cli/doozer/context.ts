@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import { completeTlsFiles, uriWithAddress } from '../../client/discovery/index.ts';
 import type { Client } from '../../client/index.ts';
+import { OperationError } from '../../operations/errors.ts';
 import type { ConnectionPurpose } from '../../protocol/native/index.ts';
 import {
   type ClusterOptions,
@@ -99,7 +100,10 @@ export async function runAction<Options>(
       context.printNotice(`doozer: ${option.short} has no effect on ${command.name()}`);
   }
   try {
-    const work = action(context, command.args).then((exit) => exit ?? status.done);
+    const work = action(context, command.args).then(
+      (exit) => exit ?? status.done,
+      rethrowAsCliError,
+    );
     return (await orInterrupted(terminal, work)) ?? status.interrupted;
   } finally {
     await (client as Client | null)?.close();
@@ -180,4 +184,10 @@ async function openAt(
     sessionLengthMs: null,
     signal: terminal.interrupted,
   });
+}
+
+function rethrowAsCliError(error: unknown): never {
+  if (!(error instanceof OperationError)) throw error;
+  const exitStatus = error.kind === 'conflict' ? status.mismatch : status.failed;
+  throw new CliError(`Error: ${error.message}`, exitStatus, { effect: error.effect });
 }

@@ -2,13 +2,10 @@
 // `doozer clients` against two real nodes.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
-import {
-  type ClientConnection,
-  groupConnections,
-  runOnAllNodes,
-} from '../../../src/cli/doozer/clients/connections.ts';
+import { runOnAllNodes } from '../../../src/cli/doozer/clients/connections.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import type { CommandContext } from '../../../src/cli/doozer/subcommand.ts';
+import { type ClientConnection, groupConnections } from '../../../src/operations/clients.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';

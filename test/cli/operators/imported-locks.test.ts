@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ImportCommands } from '../../../src/agent/mirror/import/import-commands.ts';
-import { findLocks } from '../../../src/cli/doozer/lock/find-locks.ts';
+import { findLocks } from '../../../src/operations/locks/find-locks.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 
 test("orders the queue of an imported etcd lock by etcd's create revisions", async () => {

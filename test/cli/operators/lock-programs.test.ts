@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { findPrograms } from '../../../src/cli/doozer/lock/lock-programs.ts';
+import { findPrograms } from '../../../src/operations/locks/lock-programs.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { startProgram } from '../program.ts';
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { formatOldSecret, oldSecretsOfNodes } from '../../../src/cli/doozer/status/old-secrets.ts';
+import { formatOldSecret } from '../../../src/cli/doozer/status/security-rows.ts';
 import type { Health } from '../../../src/client/index.ts';
+import { oldSecretsOfNodes } from '../../../src/operations/status/old-secrets.ts';
 
 type OldSecrets = Health['oldSecrets'];
 const healths = (...all: OldSecrets[]) => all.map((oldSecrets) => ({ oldSecrets }) as Health);

@@ -1,6 +1,5 @@
 // The operator commands, tested with fake responses and against a real three-node cluster in this
 // process.
-
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ClusterError, formatByteSize, logIndex, term } from '../../../src/base/index.ts';
@@ -8,11 +7,12 @@ import { summariseBackup } from '../../../src/cli/doozer/backup/status.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { checkQuorum, findMember, getLeaderView } from '../../../src/cli/doozer/members/changes.ts';
 import { members as membersCommand } from '../../../src/cli/doozer/members/list.ts';
-import { summariseCluster } from '../../../src/cli/doozer/status/cluster-status.ts';
-import { surveyCluster, toSurvey } from '../../../src/cli/doozer/status/survey.ts';
+import { surveyCluster } from '../../../src/cli/doozer/status/survey.ts';
 import { formatElapsed, formatTable } from '../../../src/cli/kit/output/table.ts';
 import { wrapText } from '../../../src/cli/kit/output/wrap-text.ts';
 import type { Health } from '../../../src/client/index.ts';
+import { summariseCluster } from '../../../src/operations/status/cluster-status.ts';
+import { toSurvey } from '../../../src/operations/status/survey.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';

@@ -3,8 +3,8 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { tooOldAdvice } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
-import { summariseCluster } from '../../../src/cli/doozer/status/cluster-status.ts';
-import { formatOpenAccess } from '../../../src/cli/doozer/status/open-access.ts';
+import { formatOpenAccess } from '../../../src/cli/doozer/status/security-rows.ts';
+import { summariseCluster } from '../../../src/operations/status/cluster-status.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';

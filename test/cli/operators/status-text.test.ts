@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupProblems } from '../../../src/cli/doozer/status/status.ts';
+import { groupProblems } from '../../../src/operations/status/read-status.ts';
 
 test('reports a problem that several nodes share only once', () => {
   const alarm = { name: 'backup-behind', cause: 'no store', next: 'mount it', forMs: null };

@@ -1,8 +1,8 @@
 // @slow
 import { afterEach, expect, it } from 'vitest';
 import { holderProblems } from '../../../src/agent/run-state/index.ts';
-import { readClusterRunState } from '../../../src/cli/doozer/run/cluster-state.ts';
 import { connect } from '../../../src/client/connect/index.ts';
+import { readClusterRunState } from '../../../src/operations/runs.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 
 const testNodes = new TestNodes();

@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { reachesBackTo } from '../../../src/cli/doozer/history/retained-history.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
+import { reachesBackTo } from '../../../src/operations/history/retained-history.ts';
 import {
   readMetric,
   sampleValue,

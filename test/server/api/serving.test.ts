@@ -3,9 +3,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { summariseCluster } from '../../../src/cli/doozer/status/cluster-status.ts';
 import { obstacleNames } from '../../../src/core/health/index.ts';
 import type { Command } from '../../../src/core/tree/index.ts';
+import { summariseCluster } from '../../../src/operations/status/cluster-status.ts';
 import type { Node, NodeStatus } from '../../../src/server/node/index.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/until.ts';

@@ -1,4 +1,5 @@
 import { accessDirectory, seenDirectory } from '../../../core/paths/index.ts';
+import { listNamedClients, readEtcdAuth } from '../../../operations/access.ts';
 import { formatAccess, parseAccess } from '../../../protocol/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { jsonLine } from '../../kit/output/output.ts';
@@ -10,7 +11,7 @@ import {
   warnAboutLocalFiles,
 } from './arguments.ts';
 import { describeSecretUse, prepareSecretPrinter } from './client-uri.ts';
-import { clientJson, formatClientTable, formatPermissions, listNamedClients } from './clients.ts';
+import { clientJson, formatClientTable, formatPermissions } from './clients.ts';
 import { chooseCommonNames } from './common-names.ts';
 import { formatLimits } from './limit.ts';
 import type { AccessContext } from './options.ts';
@@ -22,7 +23,7 @@ export async function listAccounts({
   printNotice,
   terminal,
 }: CommandContext): Promise<number> {
-  const { formatEtcdAuthTables, readEtcdAuth, toEtcdAuthJson } = await import('./etcd-users.ts');
+  const { formatEtcdAuthTables, toEtcdAuthJson } = await import('./etcd-users.ts');
   const client = await connect();
   const clients = await listNamedClients(client);
   const auth = await readEtcdAuth(client);

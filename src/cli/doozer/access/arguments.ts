@@ -8,9 +8,9 @@ import {
   keysDirectory,
   seenDirectory,
 } from '../../../core/paths/index.ts';
+import type { ClientPermissions } from '../../../operations/access.ts';
 import { isAccessName, operatorName } from '../../../protocol/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import type { ClientPermissions } from './clients.ts';
 import type { AccessContext } from './options.ts';
 
 /**

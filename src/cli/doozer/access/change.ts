@@ -1,6 +1,7 @@
 // `doozer access change`: replaces a client's permissions and keeps its secrets and limits.
 import { decodeText, parseRecord, utf8 } from '../../../base/index.ts';
 import { accessDirectory } from '../../../core/paths/index.ts';
+import { listNamedClients } from '../../../operations/access.ts';
 import {
   type AccountLimits,
   formatAccess,
@@ -15,7 +16,7 @@ import {
   takeAccountArgument,
   warnAboutLocalFiles,
 } from './arguments.ts';
-import { formatPermissions, listNamedClients } from './clients.ts';
+import { formatPermissions } from './clients.ts';
 import { chooseCommonNames } from './common-names.ts';
 import type { AccessContext } from './options.ts';
 import { concurrentChangeError, unknownClientError } from './renew.ts';

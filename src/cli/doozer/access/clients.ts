@@ -1,57 +1,8 @@
-// Reads and formats the named clients, each of which has its own secret and permissions.
+// Formats the named clients, each of which has its own secret and permissions.
 import { editDistance } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
-import { accessDirectory, seenDirectory } from '../../../core/paths/index.ts';
-import {
-  type AccessEntry,
-  type AccountLimits,
-  isAccessName,
-  type LastSeen,
-  parseSeen,
-  readAccess,
-} from '../../../protocol/index.ts';
+import type { ClientPermissions, NamedClient } from '../../../operations/access.ts';
 import type { Json } from '../../kit/output/output.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
-
-export type ClientPermissions = Pick<AccessEntry, 'read' | 'write' | 'commonNames'>;
-
-export type NamedClient = {
-  readonly name: string;
-  /** `null` if the client's file is invalid, in which case it has no permissions. */
-  readonly permissions: ClientPermissions | null;
-  /** The reason why the client's file is ignored, or `null` if it is valid. */
-  readonly invalidReason: string | null;
-  readonly limits: AccountLimits | null;
-  /** The number of valid secrets. */
-  readonly secretCount: number;
-  /** `null` if the client has never connected. */
-  readonly lastSeen: LastSeen | null;
-};
-
-/** Lists the named clients. `timeoutMs` overrides the default timeout of each request. */
-export async function listNamedClients(client: Client, timeoutMs?: number): Promise<NamedClient[]> {
-  const requestOptions = timeoutMs === undefined ? {} : { timeoutMs };
-  const seen = new Map<string, LastSeen | null>();
-  for await (const { path, body } of client.walk(`${seenDirectory}/*`, requestOptions)) {
-    seen.set(path.slice(seenDirectory.length + 1), parseSeen(body));
-  }
-  const clients: NamedClient[] = [];
-  for await (const { path, body } of client.walk(`${accessDirectory}/*`, requestOptions)) {
-    const name = path.slice(accessDirectory.length + 1);
-    const entry = isAccessName(name) ? readAccess(body) : 'its name is not a valid client name';
-    const [permissions, invalidReason] = typeof entry === 'string' ? [null, entry] : [entry, null];
-    const secretCount = permissions?.secrets.length ?? 0;
-    clients.push({
-      name,
-      permissions,
-      invalidReason,
-      limits: permissions?.limits ?? null,
-      secretCount,
-      lastSeen: seen.get(name) ?? null,
-    });
-  }
-  return clients;
-}
 
 export const clientJson = ({
   name,

@@ -1,6 +1,6 @@
+import type { NamedClient } from '../../../operations/access.ts';
 import type { AccessEntry } from '../../../protocol/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import type { NamedClient } from './clients.ts';
 import type { AccessContext } from './options.ts';
 
 /**

@@ -1,22 +1,8 @@
-// Reads and formats the users and roles that etcdctl manages.
+// Formats the users and roles that etcdctl manages.
 import { escapeControls } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
-import { etcdAuthDirectory, type Path } from '../../../core/paths/index.ts';
-import {
-  type EtcdAuth,
-  formatEtcdPermission,
-  parseEtcdAuth,
-  rootName,
-} from '../../../core/tree/index.ts';
+import { type EtcdAuth, formatEtcdPermission, rootName } from '../../../core/tree/index.ts';
 import type { Json } from '../../kit/output/output.ts';
 import { formatTable } from '../../kit/output/table.ts';
-
-export async function readEtcdAuth(client: Client): Promise<EtcdAuth> {
-  const files: [Path, { body: Uint8Array }][] = [];
-  for await (const file of client.walk(`${etcdAuthDirectory}/**`))
-    files.push([file.path as Path, file]);
-  return parseEtcdAuth(files);
-}
 
 export const toEtcdAuthJson = ({ users, roles }: EtcdAuth): Json[] => [
   ...Array.from(users, (user) => ({

@@ -2,19 +2,20 @@
 import { ClusterError, formatCount } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { accessDirectory } from '../../../core/paths/index.ts';
-import type { LeaseEntry } from '../../../protocol/native/index.ts';
-import { CliError, status } from '../../kit/output/cli-error.ts';
-import { runOnAllNodes } from '../clients/connections.ts';
+import { listNamedClients } from '../../../operations/access.ts';
 import {
   findOldestRevision,
   readChangesBefore,
   watchFromOldest,
-} from '../history/retained-history.ts';
-import { findLeases } from '../leases/filter.ts';
+} from '../../../operations/history/retained-history.ts';
+import { findLeases } from '../../../operations/leases.ts';
+import type { LeaseEntry } from '../../../protocol/native/index.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { runOnAllNodes } from '../clients/connections.ts';
 import { revokeAll, withoutSession } from '../leases/revoke.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
-import { closestName, listNamedClients } from './clients.ts';
+import { closestName } from './clients.ts';
 
 /** A removed account can still get a lease from a request that was in flight. */
 const roundsMax = 3;

@@ -4,6 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { ClusterError, escapeControls, limits } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { accessDirectory, seenDirectory } from '../../../core/paths/index.ts';
+import { listNamedClients } from '../../../operations/access.ts';
 import {
   type AccessEntry,
   formatAccess,
@@ -19,7 +20,7 @@ import { formatElapsed } from '../../kit/output/table.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
 import { describeSecretUse, prepareSecretPrinter } from './client-uri.ts';
-import { closestName, listNamedClients } from './clients.ts';
+import { closestName } from './clients.ts';
 import type { AccessContext } from './options.ts';
 
 /** The size of the random part of a secret, which follows the client's name in hex. */

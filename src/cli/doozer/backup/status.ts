@@ -1,11 +1,11 @@
 // `doozer backup status`: reports the backup as the nodes see it, so the caller needs no access to
 // the store.
-
 import type { Health } from '../../../client/index.ts';
 import { evaluateBackup } from '../../../core/health/index.ts';
+import { type ClusterSurvey, collectHealth } from '../../../operations/status/survey.ts';
 import { formatElapsed } from '../../kit/output/table.ts';
 import { formatTitledRows, wrapText } from '../../kit/output/wrap-text.ts';
-import { type ClusterSurvey, collectHealth, surveyMembers } from '../status/survey.ts';
+import { surveyMembers } from '../status/survey.ts';
 import type { BackupAction } from './action.ts';
 
 export const backupStatus: BackupAction = async (context) => {

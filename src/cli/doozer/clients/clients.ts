@@ -5,16 +5,15 @@ import {
   truncateForMessage,
   unmapIpv4Address,
 } from '../../../base/index.ts';
-import { CliError, status } from '../../kit/output/cli-error.ts';
-import { formatElapsed, formatTable } from '../../kit/output/table.ts';
-import type { Action, CommandContext } from '../subcommand.ts';
 import {
   type ClientConnection,
   type ClientGroup,
   groupConnections,
-  runOnAllNodes,
-  sampleConnections,
-} from './connections.ts';
+} from '../../../operations/clients.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { formatElapsed, formatTable } from '../../kit/output/table.ts';
+import type { Action, CommandContext } from '../subcommand.ts';
+import { runOnAllNodes, sampleConnections } from './connections.ts';
 
 /** Selects all connections from an address or, with a port, a single one. */
 type ClientSelector = { readonly address: string; readonly port: number | null };

@@ -1,26 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
+import type { ClientConnection } from '../../../operations/clients.ts';
 import type { ConnectionReport } from '../../../protocol/native/index.ts';
 import { surveyMembers, withNodeClient } from '../status/survey.ts';
 import type { CommandContext } from '../subcommand.ts';
-
-/** A client connection, with its request rate and the address of the node that serves it. */
-export type ClientConnection = ConnectionReport & {
-  readonly node: string;
-  readonly requestsPerSecond: number;
-};
-
-/** Connections of one program from one address, to all nodes. */
-export type ClientGroup = Pick<ClientConnection, 'address' | 'protocol' | 'program' | 'name'> & {
-  readonly connections: number;
-  readonly requestsPerSecond: number;
-  readonly waits: number;
-  readonly unsentBytes: number;
-  /** The age of the oldest connection. */
-  readonly openMs: number;
-  readonly nodes: readonly string[];
-};
 
 /** The period over which requests are counted. */
 const sampleMs = 1000;
@@ -77,53 +61,4 @@ function requestRate(now: ConnectionReport, earlier: ConnectionReport | null): n
   const since = earlier !== null && earlier.openMs <= now.openMs ? earlier : null;
   const ms = Math.max(sampleMs, now.openMs - (since?.openMs ?? 0));
   return ((now.requests - (since?.requests ?? 0)) * 1000) / ms;
-}
-
-/**
- * Groups connections by address and program. Sorts by the address's connection count, then by the
- * group's, descending.
- */
-export function groupConnections(all: readonly ClientConnection[]): ClientGroup[] {
-  const groups = new Map<string, ClientConnection[]>();
-  const countByAddress = new Map<string, number>();
-  for (const connection of all) {
-    const key = JSON.stringify([
-      connection.address,
-      connection.protocol,
-      connection.program,
-      connection.name,
-    ]);
-    const group = groups.get(key) ?? [];
-    groups.set(key, group);
-    group.push(connection);
-    countByAddress.set(connection.address, (countByAddress.get(connection.address) ?? 0) + 1);
-  }
-  const total = ({ address }: ClientGroup): number => countByAddress.get(address) ?? 0;
-  return [...groups.values()]
-    .map(summariseGroup)
-    .sort(
-      (a, b) =>
-        total(b) - total(a) ||
-        (a.address < b.address ? -1 : Number(a.address > b.address)) ||
-        b.connections - a.connections,
-    );
-}
-
-function summariseGroup(all: readonly ClientConnection[]): ClientGroup {
-  const [first] = all as [ClientConnection, ...ClientConnection[]];
-  const { address, name, program, protocol } = first;
-  const sum = (of: (connection: ClientConnection) => number): number =>
-    all.reduce((n, connection) => n + of(connection), 0);
-  return {
-    address,
-    protocol,
-    program,
-    name,
-    connections: all.length,
-    requestsPerSecond: sum((connection) => connection.requestsPerSecond),
-    waits: sum((connection) => connection.waits),
-    unsentBytes: sum((connection) => connection.unsentBytes),
-    openMs: all.reduce((most, connection) => Math.max(most, connection.openMs), 0),
-    nodes: [...new Set(all.map(({ node }) => node))].sort(),
-  };
 }

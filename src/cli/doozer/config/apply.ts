@@ -1,9 +1,9 @@
 import { formatShellCommand } from '../../../base/index.ts';
 import { DocumentError, formatOfDocument } from '../../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../../core/paths/index.ts';
+import { rejectClusterPath } from '../../../operations/files/listing.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { readLocalFile } from '../files/input.ts';
-import { rejectClusterPath } from '../files/listing.ts';
 import { readInput } from '../import/input.ts';
 import { applyToDirectory, rejectForgottenName } from './directory.ts';
 import { toStoredBody } from './encoding.ts';

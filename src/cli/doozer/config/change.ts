@@ -6,36 +6,28 @@ import {
   formatDifferences,
   summariseDifferences,
 } from '../../../core/documents/index.ts';
+import { listMistakes, listObjections, type Objection } from '../../../operations/config/doubts.ts';
+import {
+  type Confirmation,
+  confirmUse,
+  formatFindings,
+  formatShare,
+  isSilent,
+  isUnanimous,
+  suggestFollowedPath,
+  toStatusQuery,
+  trySurvey,
+} from '../../../operations/config/programs.ts';
 import {
   type ConfigQuery,
   type ConfigSurvey,
   describeUnread,
-  findObjection,
 } from '../../../protocol/native/index.ts';
-import type { DoubtName } from '../../kit/doubts/table.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ConfigContext } from './options.ts';
-import {
-  type Confirmation,
-  confirm,
-  findShortage,
-  formatFindings,
-  formatShare,
-  getProgramsMin,
-  getWaitMs,
-  hasRejection,
-  isSilent,
-  isUnanimous,
-  suggestFollowedPath,
-  survey,
-  toStatusQuery,
-  trySurvey,
-} from './programs.ts';
-
-/** A reason not to write, and the doubt whose option overrides it. */
-export type Objection = { readonly doubt: DoubtName; readonly reason: string };
+import { findShortage, getProgramsMin, getWaitMs } from './requirements.ts';
 
 export type ConfigChange = {
   /** What the programs are offered. */
@@ -70,19 +62,21 @@ export async function makeChange(
     const change = await plan();
     const { files, write } = change;
     const paths = files.length === 0 ? [path] : files.map((file) => file.path);
-    const offered = await (overridesPrograms ? trySurvey : survey)(
-      context,
+    const client = await context.connect();
+    const query =
       write === null
         ? toStatusQuery(paths, change.revision, waitMs)
-        : { files, isOffer: true, revision: change.revision, waitMs: offerMs },
-    );
+        : { files, isOffer: true, revision: change.revision, waitMs: offerMs };
+    const offered = await (overridesPrograms
+      ? trySurvey(client, query)
+      : client.admin.surveyConfig(query));
     const ignored = context.lifts('silent') ? offered.programs.filter(isSilent) : [];
     const ignoredIds = new Set(ignored.map(({ id }) => id));
     const outcome = { path, change, ignoredIds, revision: change.revision, isWritten: false };
     const shortage = findShortage(context, offered);
     if (shortage !== null) {
       await printChange(context, outcome, offered);
-      const near = await suggestFollowedPath(context, path, offered);
+      const near = await suggestFollowedPath(client, path, offered);
       context.printNotice(
         `not written: ${shortage}${formatFindings(offered)}${near === null ? '' : `\n  ${near}`}`,
       );
@@ -94,7 +88,10 @@ export async function makeChange(
       const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
       return objection === undefined ? exitStatus : status.not;
     }
-    const obstacle = objection ?? (await listMistakes(context, outcome, offered)).find(stands);
+    const typed = { ...change, path, isPathCertain: context.lifts('new-name') };
+    const obstacle =
+      objection ??
+      (change.isEarlierState ? [] : await listMistakes(client, typed, offered)).find(stands);
     if (obstacle !== undefined) return refuse(context, outcome, offered, obstacle);
     if (context.options.dryRun) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
@@ -107,7 +104,7 @@ export async function makeChange(
       context.printNotice(
         `doozer: wrote ${path} at revision ${revision}: ${summariseDifferences(change.differences)}`,
       );
-    const confirmation = await confirm(context, toStatusQuery(paths, revision, waitMs), offered);
+    const confirmation = await confirmUse(client, toStatusQuery(paths, revision, waitMs), offered);
     return reportUse(context, { ...outcome, revision, isWritten: true }, confirmation);
   }
   throw new CliError(
@@ -137,40 +134,6 @@ const listUnreadWarnings = (
       .filter(({ value }) => value !== null)
       .map(({ previous, setting }) => ({ setting, isNew: previous === null })),
   );
-
-function listObjections(offered: ConfigSurvey): Objection[] {
-  const programs = offered.programs.filter(({ verdict }) => verdict !== 'rejects');
-  const rejection = hasRejection(offered) ? findObjection(offered) : null;
-  const silence = findObjection({ ...offered, programs });
-  return [...toObjections('rejected', rejection), ...toObjections('silent', silence)];
-}
-
-const toObjections = (doubt: DoubtName, reason: string | null): Objection[] =>
-  reason ? [{ doubt, reason }] : [];
-
-/** Returns the signs that a change is mistyped. */
-async function listMistakes(
-  context: CommandContext,
-  { change: { differences, doubts = [], isEarlierState }, path }: Outcome,
-  { programs, unchecked }: ConfigSurvey,
-): Promise<readonly Objection[]> {
-  // A rejection that the user overrides says more than a guess would.
-  if (isEarlierState || hasRejection({ programs, unchecked })) return [];
-  const near = context.lifts('new-name')
-    ? null
-    : await suggestFollowedPath(context, path, { programs, unchecked });
-  if (near !== null) return toObjections('new-name', `no program follows ${path}; ${near}`);
-  if (programs.every(({ unread }) => unread === undefined)) return doubts;
-  const misspelt = programs.map((program) => ({
-    ...program,
-    unread: program.unread?.filter(({ similar }) => similar !== null),
-  }));
-  const added = differences
-    .filter(({ previous }) => previous === null)
-    .map(({ setting }) => ({ setting, isNew: false }));
-  const lines = describeUnread({ programs: misspelt, unchecked }, path, added);
-  return toObjections('new-name', lines.join('\n  '));
-}
 
 /** Prints the warnings and the changed settings or, with --json, the whole result. */
 async function printChange(

@@ -10,19 +10,17 @@ import {
   type SettingKey,
 } from '../../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../../core/paths/index.ts';
+import type { Objection } from '../../../operations/config/doubts.ts';
+import { type ImportChange, planImport, toStep } from '../../../operations/files/import.ts';
+import { directoryPrefix, rejectClusterPath } from '../../../operations/files/listing.ts';
+import { isAtomic } from '../../../operations/files/steps.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { formatNames } from '../../kit/output/name-list.ts';
-import { directoryPrefix, rejectClusterPath } from '../files/listing.ts';
-import { isAtomic } from '../files/steps.ts';
+import { checkMemory, setChecked } from '../files/memory-check.ts';
 import type { DocumentContents } from '../formats/collector.ts';
-import {
-  type ImportChange,
-  planImport,
-  requireListDeletionsAllowed,
-  toStep,
-} from '../import/plan.ts';
+import { requireListDeletionsAllowed } from '../import/list-deletions.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { type ConfigChange, makeChange, type Objection } from './change.ts';
+import { type ConfigChange, makeChange } from './change.ts';
 import type { ConfigContext } from './options.ts';
 import {
   describeNewSetting,
@@ -285,6 +283,7 @@ export function applyToDirectory(
   return makeChange(context, directory, async () => {
     const client = await context.connect();
     const plan = await planImport(client, directory, contents, {
+      memory: { checkMemory, setChecked },
       isDryRun: true,
       deletes: 'surplus',
     });

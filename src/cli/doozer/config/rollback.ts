@@ -1,13 +1,13 @@
 // `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
 import { DocumentError } from '../../../core/documents/index.ts';
 import { describeGaps, skipReasons } from '../../../core/undo/index.ts';
+import { directoryPrefix } from '../../../operations/files/listing.ts';
+import { readHistory } from '../../../operations/history/retained-history.ts';
+import { FilePlan } from '../../../operations/undo/plan.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { directoryPrefix } from '../files/listing.ts';
-import { readHistory } from '../history/retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
 import { rejectMassDeletion } from '../undo/checks.ts';
-import { CommandPlan } from '../undo/plan.ts';
 import { parseToRequest, type UndoRequest } from '../undo/request.ts';
 import { beginUndo } from '../undo/run.ts';
 import { parseSelection } from '../undo/selection.ts';
@@ -34,7 +34,7 @@ export async function rollBack(
   const request = parseToRequest(context, selection, to);
   const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
   return makeChange(context, path, async () => {
-    const plan = new CommandPlan(await BodyStore.open(context.terminal), selection, options);
+    const plan = new FilePlan(await BodyStore.open(context.terminal), selection, options);
     try {
       const { revision } = await fillPlan(undo, request, plan);
       await checkArguments(context, request, plan);
@@ -88,7 +88,7 @@ async function checkDirectoryPlan(
   context: CommandContext,
   given: string,
   request: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<void> {
   if (given.endsWith('/') && plan.changes.some(({ current }) => current !== null))
     throw new CliError(
@@ -100,7 +100,7 @@ async function checkDirectoryPlan(
 async function planDocument(
   context: ConfigContext,
   name: DocumentName,
-  { bodies, changes }: CommandPlan,
+  { bodies, changes }: FilePlan,
   revision: number,
 ): Promise<ConfigChange> {
   const { format, path } = name;
@@ -125,7 +125,7 @@ async function planDocument(
 async function planDirectory(
   context: ConfigContext,
   directory: string,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<ConfigChange> {
   const changes = [];
   for (const { file } of plan.listSteps()) {

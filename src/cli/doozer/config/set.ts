@@ -6,8 +6,8 @@ import {
   parseDocument,
 } from '../../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../../core/paths/index.ts';
+import { rejectClusterPath } from '../../../operations/files/listing.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { rejectClusterPath } from '../files/listing.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ConfigChange } from './change.ts';
 import { setInDirectory } from './directory.ts';

@@ -6,8 +6,8 @@ import {
   isMapping,
   type SettingKey,
 } from '../../../core/documents/index.ts';
+import type { Objection } from '../../../operations/config/doubts.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import type { Objection } from './change.ts';
 
 /** Consecutive `bare` parts may form one key with dots. An `index` without text is a new last item. */
 export type NamePart = { readonly kind: 'bare' | 'quoted' | 'index'; readonly text: string };

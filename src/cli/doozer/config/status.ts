@@ -1,4 +1,11 @@
 import {
+  hasRejection,
+  isUnanimous,
+  suggestFollowedPath,
+  toStatusQuery,
+} from '../../../operations/config/programs.ts';
+import { directoryPrefix } from '../../../operations/files/listing.ts';
+import {
   type ConfigProgram,
   describeUnread,
   listProblems,
@@ -6,17 +13,8 @@ import {
 import { parsePathArgument } from '../../kit/arguments/path-argument.ts';
 import { status } from '../../kit/output/cli-error.ts';
 import { formatTable } from '../../kit/output/table.ts';
-import { directoryPrefix } from '../files/listing.ts';
 import type { ConfigContext } from './options.ts';
-import {
-  findShortage,
-  getWaitMs,
-  hasRejection,
-  isUnanimous,
-  suggestFollowedPath,
-  survey,
-  toStatusQuery,
-} from './programs.ts';
+import { findShortage, getWaitMs } from './requirements.ts';
 
 const toSortKey = ({ address, name, path }: ConfigProgram): string =>
   `${path}\0${name}\0${address}`;
@@ -34,8 +32,9 @@ export async function showStatus(
   const path = parsePathArgument(given);
   const waitMs = getWaitMs(context);
   // "current" must mean the latest revision, and not what a node without a majority has.
-  const revision = await (await context.connect()).revision();
-  const result = await survey(context, toStatusQuery([path], revision, waitMs));
+  const client = await context.connect();
+  const revision = await client.revision();
+  const result = await client.admin.surveyConfig(toStatusQuery([path], revision, waitMs));
   const programs = [...result.programs].sort((a, b) => (toSortKey(a) < toSortKey(b) ? -1 : 1));
   if (context.isJson)
     for (const { unread, ...program } of programs)
@@ -61,7 +60,7 @@ export async function showStatus(
   }
   for (const { node, reason } of result.unchecked)
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
-  const near = await suggestFollowedPath(context, path, result);
+  const near = await suggestFollowedPath(client, path, result);
   if (near !== null) context.printNotice(`doozer: ${near}`);
   for (const followed of new Set(programs.map((one) => one.path))) {
     // The survey lacks the programs that follow other parts of a directory above `path`.

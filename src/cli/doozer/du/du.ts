@@ -1,12 +1,7 @@
-import { compareText, formatByteSize } from '../../../base/index.ts';
-import {
-  formatQuotaUse,
-  getQuotaLevel,
-  getQuotaShare,
-  listQuotasAround,
-  shouldRankByMemory,
-} from '../../../core/health/index.ts';
+import { formatByteSize } from '../../../base/index.ts';
+import { formatQuotaUse, getQuotaLevel, getQuotaShare } from '../../../core/health/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
+import { readUsage, type UsageRow } from '../../../operations/usage.ts';
 import type { MemoryHealth, QuotaEntry, UsageEntry } from '../../../protocol/native/index.ts';
 import { parsePathArgument } from '../../kit/arguments/path-argument.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
@@ -20,22 +15,15 @@ type DuOptions = { readonly depth?: number; readonly memory?: boolean };
 export const du: Action<DuOptions> = async (context, [given = '/']) => {
   const { connect, options, isJson, printNotice, terminal } = context;
   const path = parsePathArgument(given) as Path;
-  const client = await connect();
-  const depth = options.depth ?? 1;
-  const found = await client.admin.usage(path, depth);
-  const [total] = found;
-  if (total === undefined) {
+  const usage = await readUsage(await connect(), path, {
+    depth: options.depth ?? 1,
+    isByMemory: options.memory === true,
+  });
+  if (usage === null) {
     printNotice(await describeMissingPath(context, path));
     return status.not;
   }
-  const { disk, memory } = await client.admin.health();
-  const isByMemory = options.memory || shouldRankByMemory(memory, disk);
-  const rows = found.map(
-    (entry): Row => ({ ...entry, memoryBytes: getMemoryBytes(entry, disk !== null) }),
-  );
-  const rank = (row: Row): number => (isByMemory ? row.memoryBytes : row.bytes);
-  const sorted = rows.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
-  const quotas = listQuotasAround(await client.admin.quotas(), path);
+  const { disk, isByMemory, memory, quotas, rows: sorted, total } = usage;
   if (isJson) {
     const quotaByPath = new Map(quotas.map((quota) => [quota.path, quota]));
     await writeBuffered(
@@ -45,9 +33,12 @@ export const du: Action<DuOptions> = async (context, [given = '/']) => {
     return status.done;
   }
   if (options.memory) {
-    const asMemory = ({ memoryBytes, ...entry }: Row) => ({ ...entry, bytes: memoryBytes });
-    const memoryTotal = { ...total, bytes: getMemoryBytes(total, disk !== null) };
-    await writeBuffered(terminal, formatLines('MEMORY', sorted.map(asMemory), memoryTotal, memory));
+    const asMemory = ({ memoryBytes, ...entry }: UsageRow) => ({ ...entry, bytes: memoryBytes });
+
+    await writeBuffered(
+      terminal,
+      formatLines('MEMORY', sorted.map(asMemory), asMemory(total), memory),
+    );
   } else {
     await writeBuffered(terminal, formatLines('SIZE', sorted, total, disk ?? memory));
     if (isByMemory && memory !== null) await writeBuffered(terminal, [explainOrder(memory)]);
@@ -55,11 +46,6 @@ export const du: Action<DuOptions> = async (context, [given = '/']) => {
   await writeBuffered(terminal, formatQuotas(quotas));
   return status.done;
 };
-
-type Row = UsageEntry & { readonly memoryBytes: number };
-
-const getMemoryBytes = ({ bytes, diskOnlyBytes }: UsageEntry, hasDiskQuota: boolean): number =>
-  hasDiskQuota ? bytes - diskOnlyBytes : bytes;
 
 const warningByLevel = {
   ok: '',
@@ -79,7 +65,7 @@ const explainOrder = ({ usedBytes, quotaBytes }: MemoryHealth): string =>
   `The memory quota is fuller, with ${formatByteSize(usedBytes)} of ${formatByteSize(quotaBytes)}, so the order is by memory. Add --memory for those figures.\n`;
 
 const formatJson = (
-  { path, isDirectory, bytes, valueBytes, files, memoryBytes }: Row,
+  { path, isDirectory, bytes, valueBytes, files, memoryBytes }: UsageRow,
   quota: QuotaEntry | undefined,
 ): string =>
   jsonLine({

@@ -14,7 +14,7 @@ import { valueBytesMaxAt } from '../../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../../io/directories/index.ts';
 import { parseFileArgument } from '../../kit/arguments/path-argument.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { checkWithPrograms } from '../config/write-check.ts';
+import { checkWithPrograms } from '../files/check-programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import type { Action, CommandContext } from '../subcommand.ts';

@@ -1,10 +1,15 @@
 import { limits, truncateForMessage } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
+import {
+  directoryPrefix,
+  formatFileCount,
+  isClusterPath,
+  walkPrefix,
+} from '../../../operations/files/listing.ts';
 import { parsePathArgument, parsePrefixArgument } from '../../kit/arguments/path-argument.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { type PastPoint, withUnixTimeHint } from '../../kit/times/restore-point.ts';
-import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
 import type { DocumentEntry } from '../formats/format.ts';

@@ -1,7 +1,7 @@
 // Prints the command that undoes a change to many files.
 import { ClusterError, formatShellCommand, must } from '../../../base/index.ts';
+import { reachesBackTo } from '../../../operations/history/retained-history.ts';
 import { maskSecrets } from '../../kit/process/process-name.ts';
-import { reachesBackTo } from '../history/retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** What a command is about to do. */

@@ -1,6 +1,6 @@
 // The output of `etcdctl get -w json`, which has base64 keys and values and omits empty fields.
 import { etcdDirectory, etcdKeyToPath } from '../../../core/paths/index.ts';
-import { formatFileCount } from '../files/listing.ts';
+import { formatFileCount } from '../../../operations/files/listing.ts';
 import type { DocumentCollector } from './collector.ts';
 import { decodeBase64, InputError, toText } from './format.ts';
 import { findProperty, type JsonNode } from './json-tree.ts';

@@ -2,6 +2,12 @@
 
 import { ClusterError } from '../../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../../client/index.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import {
+  findOldestRevision,
+  findRevisionAtTime,
+  readHistory,
+} from '../../../operations/history/retained-history.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { bytesField, jsonLine } from '../../kit/output/output.ts';
 import {
@@ -12,7 +18,6 @@ import {
 } from '../../kit/times/restore-point.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import type { BackupContext } from '../undo/from-backup.ts';
-import { withLongestHistory } from '../undo/members.ts';
 import {
   type PastFile,
   type PastState,
@@ -20,7 +25,6 @@ import {
   readStateFromBackup,
   sortFiles,
 } from './older-states.ts';
-import { findOldestRevision, findRevisionAtTime, readHistory } from './retained-history.ts';
 
 /** Stands for a lease or an expiry whose id the history no longer has. */
 const unknownLease = -1;

@@ -2,6 +2,17 @@ import { expiryAuthorName, limits, type Revision } from '../../../base/index.ts'
 import type { Client, Event } from '../../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../../core/documents/index.ts';
 import { describeGaps } from '../../../core/undo/index.ts';
+import { isClusterPath } from '../../../operations/files/listing.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { findWrittenBodies, readOlderChanges } from '../../../operations/history/older-changes.ts';
+import {
+  findOldestRevision,
+  findTimeOfRevision,
+  readHistory,
+  watchFromOldest,
+} from '../../../operations/history/retained-history.ts';
+import { readVersionNotes, type VersionNote } from '../../../operations/history/version-notes.ts';
+import { describeBusyGaps } from '../../../operations/undo/busy-files.ts';
 import { formatTimestamp, type PastChange } from '../../../protocol/native/index.ts';
 import { checkPathArgument } from '../../kit/arguments/path-argument.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
@@ -9,21 +20,10 @@ import { jsonLine } from '../../kit/output/output.ts';
 import { formatAuthor, recordJson } from '../../kit/output/records.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
 import { parseTimeOption } from '../../kit/times/time-option.ts';
-import { isClusterPath } from '../files/listing.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
-import { describeBusyGaps } from '../undo/busy-files.ts';
-import { withLongestHistory } from '../undo/members.ts';
 import { printPastFiles } from './history-at.ts';
-import { findWrittenBodies, readOlderChanges } from './older-changes.ts';
-import {
-  findOldestRevision,
-  findTimeOfRevision,
-  readHistory,
-  watchFromOldest,
-} from './retained-history.ts';
-import { readVersionNotes, type VersionNote } from './version-notes.ts';
 
 type Context = CommandContext<HistoryOptions>;
 

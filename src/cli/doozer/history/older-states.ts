@@ -3,11 +3,11 @@ import { ClusterError, must } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
 import { describeGaps } from '../../../core/undo/index.ts';
+import { isClusterPath } from '../../../operations/files/listing.ts';
+import { readHistory } from '../../../operations/history/retained-history.ts';
+import { describeBusyGaps } from '../../../operations/undo/busy-files.ts';
 import type { PastPoint } from '../../kit/times/restore-point.ts';
-import { isClusterPath } from '../files/listing.ts';
-import { describeBusyGaps } from '../undo/busy-files.ts';
 import { type BackupContext, findBackup, readTargetState } from '../undo/from-backup.ts';
-import { readHistory } from './retained-history.ts';
 
 /** A past version of a file. `lease` is 0 if the file had none or the lease is unknown. */
 export type PastFile = { readonly body: Uint8Array; readonly lease: number };

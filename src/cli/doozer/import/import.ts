@@ -1,13 +1,25 @@
 import { formatOfDocument } from '../../../core/documents/index.ts';
+import {
+  describeChange,
+  type ImportChange,
+  planImport,
+  toStep,
+} from '../../../operations/files/import.ts';
+import {
+  directoryPrefix,
+  formatFileCount,
+  rejectClusterPath,
+} from '../../../operations/files/listing.ts';
+import { isAtomic, notAtomicReason } from '../../../operations/files/steps.ts';
 import { parsePathArgument } from '../../kit/arguments/path-argument.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { bytesField, jsonLine } from '../../kit/output/output.ts';
-import { checkWithPrograms } from '../config/write-check.ts';
+import { checkWithPrograms } from '../files/check-programs.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
-import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { maskBodies } from '../files/masked-bodies.ts';
-import { applySteps, isAtomic, notAtomicReason } from '../files/steps.ts';
+import { checkMemory, setChecked } from '../files/memory-check.ts';
+import { runSteps } from '../files/run-steps.ts';
 import { withUndo } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { formatOfFile } from '../formats/document.ts';
@@ -15,14 +27,8 @@ import { isErrorResponse } from '../formats/error-response.ts';
 import { formatBody } from '../formats/format.ts';
 import type { Action } from '../subcommand.ts';
 import { readInput } from './input.ts';
+import { requireListDeletionsAllowed } from './list-deletions.ts';
 import type { ImportOptions } from './options.ts';
-import {
-  describeChange,
-  type ImportChange,
-  planImport,
-  requireListDeletionsAllowed,
-  toStep,
-} from './plan.ts';
 import { checkStaysTemporary } from './temporary-files.ts';
 
 /** After this many lines of output, the undo command has probably scrolled out of sight. */
@@ -58,6 +64,7 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
       `Error: this would make ${path} a directory; nothing was written. To store one document under that name, use "doozer config apply"; for a directory, add ${optionFor('document-name')}`,
     );
   const { changes, deletedPaths, leasedPaths } = await planImport(client, path, contents, {
+    memory: { checkMemory, setChecked },
     isDryRun,
     deletes: prunes ? 'all' : options.merge ? 'none' : 'surplus',
   });
@@ -90,7 +97,7 @@ export const importTree: Action<ImportOptions> = async (context, [given = '', fi
     await guard?.confirm(question, deletedPaths.length > kept);
   }
   await withUndo(context, { addedPaths, deletedPaths, overwrittenPaths }, async (repeatUndo) => {
-    await applySteps(context, steps, { name: 'the import', resumeAdvice: 'run it again' });
+    await runSteps(context, steps, { name: 'the import', resumeAdvice: 'run it again' });
     await writeBuffered(terminal, formatChanges(changes, isJson));
     if (terminal.isOutputTty && changes.length > screenLines) repeatUndo();
   });

@@ -2,10 +2,10 @@
 import { stat } from 'node:fs/promises';
 import { limits, truncateForMessage } from '../../../base/index.ts';
 import { parsePath } from '../../../core/paths/index.ts';
+import { directoryPrefix, rejectClusterPath } from '../../../operations/files/listing.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { Terminal } from '../../kit/terminal.ts';
 import { readLocalFile } from '../files/input.ts';
-import { directoryPrefix, rejectClusterPath } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {

@@ -1,19 +1,9 @@
 // The options that select leases for `doozer lease list` and `doozer lease revoke`.
 import { isIP, SocketAddress } from 'node:net';
 import { truncateForMessage, unmapIpv4Address } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
-import type { LeaseEntry } from '../../../protocol/native/index.ts';
+import type { LeaseFilter } from '../../../operations/leases.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
 import type { LeaseContext } from './options.ts';
-
-/** A field that is `null` matches every lease. */
-export type LeaseFilter = {
-  readonly owner: string | null;
-  readonly address: string | null;
-  readonly kind: string | null;
-  readonly lengthMs: number | null;
-  readonly files: 0 | null;
-};
 
 /** Stands for an empty owner or address, in tables and in options. */
 const none = '-';
@@ -58,12 +48,3 @@ export const formatFilter = ({ owner, address, kind, lengthMs, files }: LeaseFil
   ...(lengthMs === null ? [] : ['--length', `${lengthMs / 1000}s`]),
   ...(files === null ? [] : ['--empty']),
 ];
-
-/** Returns the matching leases, oldest first. */
-export async function findLeases(client: Client, filter: LeaseFilter): Promise<LeaseEntry[]> {
-  const all = await client.admin.leases();
-  const fields = Object.keys(filter) as (keyof LeaseFilter)[];
-  return all.filter((lease) =>
-    fields.every((name) => (filter[name] ?? lease[name]) === lease[name]),
-  );
-}

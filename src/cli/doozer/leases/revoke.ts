@@ -1,12 +1,13 @@
 // Revokes leases without opening a session, because the cluster may have no room for one.
 import { ClusterError, formatBar, formatCount } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
+import { findLeases } from '../../../operations/leases.ts';
 import type { LeaseEntry } from '../../../protocol/native/index.ts';
 import { askYesOrNo } from '../../kit/ask.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { withProgress } from '../../kit/output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { findLeases, formatFilter, parseFilter } from './filter.ts';
+import { formatFilter, parseFilter } from './filter.ts';
 import type { LeaseContext } from './options.ts';
 
 const attemptsMax = 5;

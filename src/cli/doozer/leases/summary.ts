@@ -1,8 +1,9 @@
 // Groups leases by the client that holds them, so that a leak stands out.
 import { formatShellCommand } from '../../../base/index.ts';
+import type { LeaseFilter } from '../../../operations/leases.ts';
 import type { LeaseEntry } from '../../../protocol/native/index.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
-import { formatFilter, type LeaseFilter, orNone } from './filter.ts';
+import { formatFilter, orNone } from './filter.ts';
 
 export type LeaseGroup = Pick<LeaseEntry, 'kind' | 'owner' | 'address'> & {
   readonly count: number;

@@ -7,14 +7,14 @@ import {
 import type { WalkedFile } from '../../../client/index.ts';
 import { formatShards } from '../../../core/locks/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../../core/paths/index.ts';
+import { type FoundEntry, findLocks } from '../../../operations/locks/find-locks.ts';
+import { findPrograms } from '../../../operations/locks/lock-programs.ts';
 import { formatClient, writtenByField } from '../../../protocol/native/index.ts';
 import { status } from '../../kit/output/cli-error.ts';
 import { bytesField } from '../../kit/output/output.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
 import type { Action } from '../subcommand.ts';
-import { type FoundEntry, findLocks } from './find-locks.ts';
 import { resolveHoldDirectory } from './hold.ts';
-import { findPrograms } from './lock-programs.ts';
 
 export const locks: Action = async ({ connect, isJson, printNotice, print, terminal }, [name]) => {
   const directory = name === undefined ? '/lock' : parseSelection(name);

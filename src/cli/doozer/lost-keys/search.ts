@@ -2,10 +2,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterError, limits } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
+import { collectHealth } from '../../../operations/status/survey.ts';
 import type { LostValue, LostValuesPage } from '../../../protocol/native/index.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
 import { withProgress } from '../../kit/output/progress.ts';
-import { collectHealth, surveyMembers, withNodeClient } from '../status/survey.ts';
+import { surveyMembers, withNodeClient } from '../status/survey.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export type Losses = {

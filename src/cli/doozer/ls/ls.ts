@@ -1,13 +1,12 @@
 // Commands that list directories: `ls` and `tree`.
-
 import type { Client, FileStat } from '../../../client/index.ts';
+import { directoryPrefix, formatFileCount } from '../../../operations/files/listing.ts';
 import { formatWrittenBy } from '../../../protocol/native/index.ts';
 import { parsePathArgument } from '../../kit/arguments/path-argument.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { status } from '../../kit/output/cli-error.ts';
 import { jsonLine } from '../../kit/output/output.ts';
 import { formatExpiry, statJson } from '../../kit/output/records.ts';
-import { directoryPrefix, formatFileCount } from '../files/listing.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 

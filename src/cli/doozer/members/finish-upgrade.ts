@@ -1,8 +1,12 @@
 import { ClusterError, decodeUtf8 } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
-import { type ClusterSurvey, surveyCluster } from '../status/survey.ts';
-import { listBlockingReplicas, listOlderMembers } from '../status/upgrade-blockers.ts';
+import type { ClusterSurvey } from '../../../operations/status/survey.ts';
+import {
+  listBlockingReplicas,
+  listOlderMembers,
+} from '../../../operations/status/upgrade-blockers.ts';
+import { surveyCluster } from '../status/survey.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 import { getLeaderView } from './changes.ts';
 

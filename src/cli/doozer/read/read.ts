@@ -1,6 +1,6 @@
 // Commands that read from the cluster: `cat`, `get`, `stat`, `rev` and `self`.
-
 import type { FileContent } from '../../../client/index.ts';
+import { walkPrefix } from '../../../operations/files/listing.ts';
 import { formatWrittenBy, writtenByField } from '../../../protocol/native/index.ts';
 import {
   parseFileArgument,
@@ -13,7 +13,6 @@ import { CliError, status } from '../../kit/output/cli-error.ts';
 import { withErrorPath } from '../../kit/output/errors.ts';
 import { bytesField, jsonLine } from '../../kit/output/output.ts';
 import { formatExpiry, statJson } from '../../kit/output/records.ts';
-import { walkPrefix } from '../files/listing.ts';
 import { adviseOnMissingPath, describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 

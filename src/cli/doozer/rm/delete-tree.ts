@@ -1,14 +1,6 @@
 // Deletes many files, for `rm --recursive`, `del --recursive` and `del --prefix`.
-
 import { ClusterError, limits } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
-import { parsePathArgument, parsePrefixArgument } from '../../kit/arguments/path-argument.ts';
-import { CliError, status } from '../../kit/output/cli-error.ts';
-import { rethrowWithUnknownEffect } from '../../kit/output/errors.ts';
-import { formatNames } from '../../kit/output/name-list.ts';
-import { withProgress } from '../../kit/output/progress.ts';
-import { checkDeletion } from '../config/write-check.ts';
-import { DeletionGuard } from '../files/deletion-guard.ts';
+import { deleteListed, findRemaining } from '../../../operations/files/delete.ts';
 import {
   collectFiles,
   directoryPrefix,
@@ -16,9 +8,15 @@ import {
   type ListedFile,
   listFiles,
   rejectClusterPath,
-  walkPrefix,
   walkPrefixResuming,
-} from '../files/listing.ts';
+} from '../../../operations/files/listing.ts';
+import { parsePathArgument, parsePrefixArgument } from '../../kit/arguments/path-argument.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../../kit/output/errors.ts';
+import { formatNames } from '../../kit/output/name-list.ts';
+import { withProgress } from '../../kit/output/progress.ts';
+import { checkDeletion } from '../files/check-programs.ts';
+import { DeletionGuard } from '../files/deletion-guard.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { withUndo } from '../files/undo-advice.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -36,7 +34,7 @@ export async function deleteTree(
   if (deletionGuard.isConfirmed) {
     return (await deleteWithoutListing(context, path, guard)) ?? reportNoFiles(context, path);
   }
-  const listed = await listFiles(context.terminal, await context.connect(), path);
+  const listed = await listWithProgress(context, path);
   const newer = guard === -1 ? undefined : listed.find(({ revision }) => revision > guard);
   if (newer !== undefined) {
     throw new CliError(
@@ -98,24 +96,6 @@ async function deleteOnServer(
   );
 }
 
-/** `changed` lists the remaining files that already existed at revision `startedAt`. */
-async function findRemaining(client: Client, path: string, startedAt: number) {
-  const top = await client.stat(path);
-  if (top?.kind !== 'directory') {
-    return {
-      changed: top !== null && top.created <= startedAt ? [path] : [],
-      isEmpty: top === null,
-    };
-  }
-  const changed: string[] = [];
-  let isEmpty = true;
-  for await (const file of walkPrefix(client, directoryPrefix(path))) {
-    isEmpty = false;
-    if (file.created <= startedAt) changed.push(file.path);
-  }
-  return { changed, isEmpty };
-}
-
 async function reportNoFiles(context: CommandContext, shown: string): Promise<number> {
   context.printNotice(`doozer: no files at ${shown}`);
   await warnIfEtcdKey(context, shown);
@@ -129,7 +109,9 @@ export async function deletePrefix(context: CommandContext, given: string): Prom
   const guard = new DeletionGuard(context, given, { isPrefix: true });
   await checkDeletion(context, [], [prefix]);
   const client = await context.connect();
-  const listed = await collectFiles(context.terminal, walkPrefixResuming(client, prefix));
+  const listed = await withProgress(context.terminal, (show) =>
+    collectFiles(walkPrefixResuming(client, prefix), show),
+  );
   return deleteFiles(context, listed, guard, { path: prefix, isPrefix: true });
 }
 
@@ -151,13 +133,18 @@ export async function deleteFiles(
   const client = await context.connect();
   const glob = isPrefix || listed[0]?.path === path ? shown : `${directoryPrefix(path)}**`;
   const changedPaths = await withUndo(context, { deletedGlob: glob }, () =>
-    deleteAll(context, client, listed),
+    withProgress(context.terminal, (show) =>
+      deleteListed(client, listed, {
+        show,
+        notify: (message) => context.printNotice(`doozer: ${message}`),
+      }),
+    ),
   );
   const deletedCount = listed.length - changedPaths.length;
   const parentDirectory = isPrefix ? path.slice(0, path.lastIndexOf('/')) || '/' : path;
   const isEmpty = async (): Promise<boolean> =>
     isPrefix
-      ? (await collectFiles(context.terminal, walkPrefixResuming(client, path))).length === 0
+      ? (await collectFiles(walkPrefixResuming(client, path))).length === 0
       : path === '/' || (await client.stat(path)) === null;
   return report(context, { path, parentDirectory, deletedCount, changedPaths }, isEmpty);
 }
@@ -189,65 +176,10 @@ async function report(
   return status.mismatch;
 }
 
-/**
- * Deletes the files in as few transactions as possible. Returns the paths that were skipped because
- * they changed.
- */
-async function deleteAll(
-  { printNotice, terminal }: CommandContext,
-  client: Client,
-  listed: readonly ListedFile[],
-): Promise<string[]> {
-  const size = limits.transactionOperationsMax;
-  const changed: string[] = [];
-  let done = 0;
-  try {
-    await withProgress(terminal, async (show) => {
-      for (; done < listed.length; done += size) {
-        changed.push(...(await deleteBatch(client, listed.slice(done, done + size))));
-        show(() => `${done} of ${listed.length} files deleted`);
-      }
-    });
-  } catch (error) {
-    if (done === 0) throw error;
-    printNotice(
-      `doozer: ${done} of ${formatFileCount(listed.length)} were deleted before this error:`,
-    );
-    rethrowWithUnknownEffect(error);
-  }
-  return changed;
-}
-
-/** Finds the changed files with `stat` instead of by halving, so that the others are still deleted atomically. */
-async function deleteBatch(client: Client, batch: readonly ListedFile[]): Promise<string[]> {
-  const { del } = await import('../../../client/connect/index.ts');
-  const changed: string[] = [];
-  let left = batch;
-  while (left.length > 0) {
-    try {
-      await client.transact({
-        ifTrue: left.map(({ path, revision }) => del(path, { guard: revision })),
-      });
-      break;
-    } catch (error) {
-      if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
-      const newer = await findChangedPaths(client, left);
-      if (newer.size === 0) throw error;
-      changed.push(...newer);
-      left = left.filter(({ path }) => !newer.has(path));
-    }
-  }
-  return changed;
-}
-
-async function findChangedPaths(
-  client: Client,
-  files: readonly ListedFile[],
-): Promise<ReadonlySet<string>> {
-  const newer = new Set<string>();
-  for (const { path, revision } of files) {
-    const now = await client.stat(path);
-    if (now?.kind === 'file' && now.revision > revision) newer.add(path);
-  }
-  return newer;
+export async function listWithProgress(
+  { connect, terminal }: CommandContext,
+  path: string,
+): Promise<ListedFile[]> {
+  const client = await connect();
+  return withProgress(terminal, (show) => listFiles(client, path, show));
 }

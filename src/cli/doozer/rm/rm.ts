@@ -1,13 +1,13 @@
+import { directoryPrefix, rejectClusterPath } from '../../../operations/files/listing.ts';
 import { parsePathArgument } from '../../kit/arguments/path-argument.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../../kit/output/errors.ts';
-import { checkDeletion } from '../config/write-check.ts';
+import { checkDeletion } from '../files/check-programs.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
-import { directoryPrefix, listFiles, rejectClusterPath } from '../files/listing.ts';
 import { describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 import { statIfAllowed } from '../write/write.ts';
-import { deleteFiles, deleteWithoutListing } from './delete-tree.ts';
+import { deleteFiles, deleteWithoutListing, listWithProgress } from './delete-tree.ts';
 
 type RmOptions = {
   readonly recursive?: boolean;
@@ -71,6 +71,6 @@ async function removeTree(
   guard: DeletionGuard,
 ): Promise<number | null> {
   if (!guard.needsConfirmation) return deleteWithoutListing(context, path);
-  const listed = await listFiles(context.terminal, await context.connect(), path);
+  const listed = await listWithProgress(context, path);
   return listed.length === 0 ? null : deleteFiles(context, listed, guard, { path });
 }

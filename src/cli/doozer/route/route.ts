@@ -27,11 +27,11 @@ import {
   routesDirectory,
   wildcardLabel,
 } from '../../../core/services/index.ts';
+import { createRouteInspector } from '../../../operations/services/route-instances.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { jsonLine } from '../../kit/output/output.ts';
 import { formatTable } from '../../kit/output/table.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
-import { createRouteInspector } from '../status/route-instances.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The maximum number of attempts when other clients change the same host's routes concurrently. */

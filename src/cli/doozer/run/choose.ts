@@ -7,9 +7,10 @@ import {
 } from '../../../agent/run-state/index.ts';
 import type { RunDirectory } from '../../../agent/supervisor/index.ts';
 import { ClusterError, truncateForMessage } from '../../../base/index.ts';
+import { findAwaitedRun, readClusterRunState } from '../../../operations/runs.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { findAwaitedRun, readClusterRunState, withTemporaryClient } from './cluster-state.ts';
+import { withTemporaryClient } from './cluster-state.ts';
 import { runUsageError } from './usage-error.ts';
 
 /**

@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, decodeUtf8, limits } from '../../../base/index.ts';
 import { type Client, type Lease, put, when } from '../../../client/index.ts';
 import { singletonId } from '../../../core/services/index.ts';
+import { type ClusterRunState, readClusterRunState } from '../../../operations/runs.ts';
 import { durationText } from '../../kit/arguments/durations.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { describeThisProcess } from '../lock/hold.ts';
-import { type ClusterRunState, readClusterRunState } from './cluster-state.ts';
 
 /**
  * Returns the path of an instance's restart request. The supervisor deletes the file once the

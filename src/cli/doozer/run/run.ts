@@ -12,6 +12,7 @@ import {
 } from '../../../base/index.ts';
 import { maskSecretsInUrl } from '../../../core/secrets/index.ts';
 import { checkServiceName } from '../../../core/services/index.ts';
+import { type ClusterRunState, readClusterRunState } from '../../../operations/runs.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { formatTable } from '../../kit/output/table.ts';
 import { formatTitledRows } from '../../kit/output/wrap-text.ts';
@@ -21,14 +22,7 @@ import { parseRunAction } from './action.ts';
 import { createChecks, givenStartMs } from './checks.ts';
 import { chooseDataVersion } from './choose.ts';
 import { checkCluster, createClusterPlan } from './cluster.ts';
-import {
-  type ClusterRunState,
-  choiceRows,
-  clusterRunRows,
-  isEmpty,
-  readClusterRunState,
-  withTemporaryClient,
-} from './cluster-state.ts';
+import { choiceRows, clusterRunRows, isEmpty, withTemporaryClient } from './cluster-state.ts';
 import { createVariableSource } from './env-from.ts';
 import { parseEnvOption, warnAboutNodeOptions } from './env-option.ts';
 import { parseDataOptions, parseUnsavedWait } from './kept.ts';

@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import type { choiceCommands, RunView } from '../../../agent/supervisor/index.ts';
 import { formatShellCommand, limits } from '../../../base/index.ts';
+import type { ClusterRunState } from '../../../operations/runs.ts';
 import { formatElapsed } from '../../kit/output/table.ts';
 import { formatTitledRows, wrapText } from '../../kit/output/wrap-text.ts';
-import { type ClusterRunState, choiceRows, clusterRunRows, isEmpty } from './cluster-state.ts';
+import { choiceRows, clusterRunRows, isEmpty } from './cluster-state.ts';
 
 type ProgramExit = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 

@@ -1,20 +1,20 @@
 import { ClusterError, truncateForMessage } from '../../../base/index.ts';
-import { applyServiceChange, type Client } from '../../../client/index.ts';
 import {
   checkServiceName,
   defaultWeight,
-  excludesAddress,
-  explainInstance,
   type ListedInstance,
   listedFromJson,
   listedState,
   listedToJson,
-  ServiceTable,
-  serviceDirectory,
-  servicesDirectory,
   weightFile,
   weightMax,
 } from '../../../core/services/index.ts';
+import {
+  describeInstance,
+  findExcludedAddresses,
+  readServices,
+  type Services,
+} from '../../../operations/services/services.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { jsonLine } from '../../kit/output/output.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
@@ -22,8 +22,6 @@ import type { Action, CommandContext } from '../subcommand.ts';
 
 /** The timeout for fetching a gateway's service table. */
 const gatewayTimeoutMs = 5000;
-
-type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
 type Context = CommandContext<ServicesOptions>;
 
@@ -80,15 +78,6 @@ async function describeHolds(context: Context, service: string): Promise<string>
   return held.length === 0
     ? `the gateway at ${admin} holds no instance of "${service}"`
     : `"${service}" is not registered, but the gateway at ${admin} still sends its requests to ${truncateForMessage(held.join(', '))}; check its registrar, or stop the program there`;
-}
-
-async function readServices(client: Client, service: string | undefined): Promise<Services> {
-  const table = new ServiceTable();
-  const files = [];
-  const directory = service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service);
-  for await (const file of client.walk(`${directory}/*`)) files.push(file);
-  applyServiceChange(table, { kind: 'all', files }, 0);
-  return new Map([...table.serviceNames()].sort().map((name) => [name, table.instances(name)]));
 }
 
 /** Fetches the gateway's service table, or returns `null` if that fails. */
@@ -224,7 +213,7 @@ function serviceRow(name: string, instances: readonly ListedInstance[]): string[
   const problem =
     first === undefined
       ? ''
-      : `${first.id} ${listedState(first)}${sanitise(explainInstance(first, findExcludedAddresses(instances)), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
+      : `${first.id} ${listedState(first)}${sanitise(describeInstance(first, findExcludedAddresses(instances)), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
   return [
     name,
     `${passing.length} of ${instances.length}`,
@@ -242,16 +231,9 @@ function instanceRow(each: ListedInstance, excluded: ReadonlySet<string>): strin
     formatElapsed(sinceMs === null ? null : Date.now() - sinceMs),
     String(weight),
     sanitise(instance?.tags.join(',') ?? '') || '-',
-    sanitise(explainInstance(each, excluded)),
+    sanitise(describeInstance(each, excluded)),
   ];
 }
-
-const findExcludedAddresses = (instances: readonly ListedInstance[]): Set<string> =>
-  new Set(
-    instances
-      .filter((each) => excludesAddress(listedState(each)))
-      .map(({ instance }) => instance?.address ?? ''),
-  );
 
 /**
  * Removes control characters from text that an instance supplied, so that it cannot control the

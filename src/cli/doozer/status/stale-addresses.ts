@@ -5,9 +5,10 @@ import { parseUri } from '../../../client/discovery/index.ts';
 import type { Health } from '../../../client/index.ts';
 import { isResponsive } from '../../../core/health/index.ts';
 import { getAddressHost, stripHostBrackets } from '../../../io/system/index.ts';
+import type { StatusProblem } from '../../../operations/status/cluster-status.ts';
+import type { NodeResponse } from '../../../operations/status/survey.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { StatusProblem } from './cluster-status.ts';
-import { type NodeResponse, queryNode } from './survey.ts';
+import { queryNode } from './survey.ts';
 
 type Responses = ReadonlyMap<string, NodeResponse>;
 

@@ -1,24 +1,20 @@
 import { formatByteSize, formatCount } from '../../../base/index.ts';
 import { findObstacles, firstObstacle } from '../../../core/health/index.ts';
+import type {
+  ClusterStatus,
+  ClusterVerdict,
+  MemberStatus,
+  StatusProblem,
+} from '../../../operations/status/cluster-status.ts';
+import { groupProblems, readStatus } from '../../../operations/status/read-status.ts';
+import type { ReplicaStatus } from '../../../operations/status/replicas.ts';
+import type { ClusterSurvey } from '../../../operations/status/survey.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
 import { formatTitledRows, wrapText } from '../../kit/output/wrap-text.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
-import {
-  type ClusterStatus,
-  type ClusterVerdict,
-  type MemberStatus,
-  type StatusProblem,
-  summariseCluster,
-} from './cluster-status.ts';
-import { checkFiles, type FileCheck } from './invalid-files.ts';
-import { addRecordedReplicas } from './missing-replicas.ts';
-import { formatOldSecret, oldSecretsOfClients } from './old-secrets.ts';
-import { formatOpenAccess } from './open-access.ts';
-import { formatOptionalSecurity } from './optional-security.ts';
-import type { ReplicaStatus } from './replicas.ts';
+import { formatOldSecret, formatOpenAccess, formatOptionalSecurity } from './security-rows.ts';
 import { findStaleAddresses, listGivenAddresses } from './stale-addresses.ts';
-import { type ClusterSurvey, surveyCluster } from './survey.ts';
-import { addWaitingRuns } from './waiting-runs.ts';
+import { createNodeSource } from './survey.ts';
 
 const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
   ClusterVerdict,
@@ -28,41 +24,25 @@ const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfie
 type StatusOptions = { readonly all?: boolean };
 
 export const clusterStatus: Action<StatusOptions> = async (context) => {
-  const surveyed = await addRecordedReplicas(context, await surveyCluster(context));
-  const nodes = addStaleAddresses(context, surveyed, summariseCluster(surveyed));
-  // Files cannot be read without a leader.
-  const canRead = nodes.writes && surveyed.isConnectedToOtherCluster !== true;
-  const found = canRead
-    ? await addWaitingRuns(context, addFileProblems(nodes, await checkFiles(context)))
-    : nodes;
+  const found = await readStatus(await context.connect(), createNodeSource(context), {
+    checkAddresses: (survey, nodes) => checkAddresses(context, survey, nodes),
+  });
   const isTerminal = context.terminal.isOutputTty === true;
   const showsDirectories = !isTerminal || context.options.all || found.members.some(hasDiskConcern);
   await context.print(formatStatus(found, showsDirectories), found);
   return exitStatuses[found.verdict];
 };
 
-/** The URI is not part of the cluster, so it does not affect the verdict. */
-function addStaleAddresses(
+function checkAddresses(
   context: CommandContext,
   { freshestHealth, responsesByAddress }: ClusterSurvey,
   nodes: ClusterStatus,
-): ClusterStatus {
+): StatusProblem | null {
   const replicas = [...nodes.replicas, ...nodes.missingReplicas].map(({ address }) => address);
   const given = listGivenAddresses(context).filter((address) => !replicas.includes(address));
-  const problem = nodes.leader && findStaleAddresses(given, freshestHealth, responsesByAddress);
-  return problem ? { ...nodes, problems: [...nodes.problems, problem] } : nodes;
-}
-
-function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
-  const { clients, invalidCount: count, problems } = files;
-  const invalid = `${count} access or route ${count === 1 ? 'file is' : 'files are'} invalid`;
-  return {
-    ...nodes,
-    ...(count > 0 && { verdict: 'degraded', why: [...nodes.why, invalid] }),
-    problems: [...nodes.problems, ...problems],
-    warnings: [...nodes.warnings, ...files.warnings],
-    oldSecrets: [...nodes.oldSecrets, ...oldSecretsOfClients(clients)],
-  };
+  return nodes.leader === null
+    ? null
+    : findStaleAddresses(given, freshestHealth, responsesByAddress);
 }
 
 const hasDiskConcern = ({ alarms, directoryUsage }: MemberStatus): boolean =>
@@ -131,21 +111,6 @@ function formatMirror({ etcdMirror }: ClusterStatus): [string, string][] {
   const { lagMs, lagRevisions, problem, source } = etcdMirror;
   const lag = `complete ${formatElapsed(lagMs)} ago, ${formatCount(lagRevisions, 'revision')} behind`;
   return [['etcd keys', `read-only mirror of ${source}, ${lag}${problem ? `; ${problem}` : ''}`]];
-}
-
-/**
- * Merges problems with the same cause and remedy into one that lists all the affected addresses.
- */
-export function groupProblems(problems: readonly StatusProblem[]) {
-  const found = new Map<string, StatusProblem[]>();
-  for (const problem of problems) {
-    const key = `${problem.cause}\n${problem.next}`;
-    found.set(key, [...(found.get(key) ?? []), problem]);
-  }
-  return [...found.values()].flatMap(([first, ...others]) => {
-    if (first === undefined) return [];
-    return [{ ...first, at: [first, ...others].flatMap(({ at }) => at ?? []) }];
-  });
 }
 
 function formatDirectories(members: readonly MemberStatus[]): string {

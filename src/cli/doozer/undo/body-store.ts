@@ -1,13 +1,15 @@
+import { hash } from 'node:crypto';
 import { limits } from '../../../base/index.ts';
+import { type Fingerprint, toFingerprint } from '../../../core/undo/index.ts';
+import type { StoredBody } from '../../../operations/undo/plan.ts';
 import type { Spool } from '../../../server/backup/index.ts';
 import type { Terminal } from '../../kit/terminal.ts';
-
-export type StoredBody = { readonly position: number; readonly length: number };
 
 const bufferBytes = 1024 * 1024;
 
 /** Holds the bodies of a plan, in a temporary file if they are large. */
 export class BodyStore {
+  readonly fingerprint = fingerprintBody;
   readonly #spool: Spool;
   #buffer = Buffer.alloc(0);
   #bufferedBytes = 0;
@@ -48,3 +50,6 @@ export class BodyStore {
     return this.#spool.close();
   }
 }
+
+export const fingerprintBody = (body: Uint8Array): Fingerprint =>
+  toFingerprint(body, (long) => hash('sha256', long, 'binary'));

@@ -1,23 +1,23 @@
 // Plans the undo of one change from the backup's log, and from the history for the writes after its end.
 import { ClusterError, getRevisionBeforeChange, type Lineage } from '../../../base/index.ts';
 import { ChangeMatcher } from '../../../core/undo/index.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { readHistory } from '../../../operations/history/retained-history.ts';
+import { FileCollector } from '../../../operations/undo/collector.ts';
+import { collectChanges } from '../../../operations/undo/from-history.ts';
+import type { FilePlan } from '../../../operations/undo/plan.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import { withProgress } from '../../kit/output/progress.ts';
 import { throttleProgress } from '../../kit/times/restore-point.ts';
 import { openBackupStoreAt } from '../backup/action.ts';
-import { readHistory } from '../history/retained-history.ts';
-import { FileCollector } from './collector.ts';
-import { collectChanges } from './from-history.ts';
-import { withLongestHistory } from './members.ts';
 import type { UndoContext } from './options.ts';
-import type { CommandPlan } from './plan.ts';
-import type { Selection } from './selection.ts';
 
 /** @throws ClusterError if the two together do not have all writes since the change began. */
 export async function planChangeFromBackup(
   context: UndoContext,
   { lineage, url }: { readonly url: string; readonly lineage: Lineage },
   { id, selection }: { readonly id: string; readonly selection: Selection },
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<void> {
   const { replayBackupWrites } = await import('../backup/stored-state.ts');
   const store = await openBackupStoreAt(url, context);
@@ -43,6 +43,6 @@ export async function planChangeFromBackup(
       const history = await readHistory(source, enclosingGlob, rest, true, { allowsGaps: true });
       await collectChanges(history, { change: { kind: 'id', id }, selection }, collector, plan);
     });
-    await collector.finish(context, selection, query.revision);
+    await collector.finish(await context.connect(), selection, query.revision);
   });
 }

@@ -8,10 +8,10 @@ import {
   type LoggedChange,
   type Span,
 } from '../../../core/undo/index.ts';
+import { formatFileCount } from '../../../operations/files/listing.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
 import { formatAuthor } from '../../kit/output/records.ts';
 import { formatTable } from '../../kit/output/table.ts';
-import { formatFileCount } from '../files/listing.ts';
 
 export const formatChangeTable = (changes: readonly LoggedChange[]): string =>
   formatTable([['CHANGE', 'TIME', 'WHAT', 'WHERE', 'BY', 'DESCRIPTION'], ...changes.map(toRow)]);

@@ -1,29 +1,21 @@
 // Rejects a plan that probably destroys more than the user wants, and warns about its other effects.
 import { ClusterError } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
-import {
-  describeLastCopies,
-  type Fingerprint,
-  isUndoable,
-  listPlanWarnings,
-  type WriteRecord,
-} from '../../../core/undo/index.ts';
+import { describeLastCopies, listPlanWarnings } from '../../../core/undo/index.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { findMassDeletion, findUnselectedWrites } from '../../../operations/undo/doubts.ts';
+import type { FilePlan } from '../../../operations/undo/plan.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { isClusterPath } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
-import { readHistory } from '../history/retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { findMissingWrite } from './busy-files.ts';
 import type { UndoCommands } from './commands.ts';
-import { withLongestHistory } from './members.ts';
-import { type CommandPlan, fingerprintBody } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
 /** @throws CliError if the plan could lose the only copy of a moved file, or deletes most of the files. */
 export async function checkPlan(
   context: CommandContext,
   request: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
   commands: UndoCommands,
 ): Promise<void> {
   const warn = (text: string): void => context.printNotice(`doozer: warning: ${text}`);
@@ -51,35 +43,22 @@ const createRefusal = (reason: string, option: string): CliError =>
  */
 async function checkUnselectedWrites(
   context: CommandContext,
-  { change, selection, target }: UndoRequest,
-  plan: CommandPlan,
+  request: UndoRequest,
+  plan: FilePlan,
 ): Promise<string | null> {
+  const { change, selection } = request;
   if (change?.kind !== 'id' || selection.words.includes('/')) return null;
-  const isDeleting = plan.changes.some(({ past }) => past === null);
+
   const advice = `to undo all of it, run: ${formatDoozerCommand(context, 'undo', '--change', change.id)}`;
-  const revertedByPath = new Map(
-    plan.changes.map(({ current, path }) => [path, current?.fingerprint]),
-  );
-  const check = async (client: Client): Promise<string | null> => {
-    let warning: string | null = null;
-    let precedingValue: Fingerprint | undefined;
-    const history = await readHistory(client, '/**', target, false, { allowsGaps: true });
-    for await (const record of history.changes) {
-      const { kind, path, source } = record;
-      // A move writes its target and then deletes its source.
-      const discarded = precedingValue;
-      precedingValue = source?.tag === change.id ? revertedByPath.get(path) : undefined;
-      if (source?.tag !== change.id || selection.matches(path) || isClusterPath(path)) continue;
-      if (!isUndoable(record)) continue;
-      if (kind === 'delete' && (isDeleting || (await hasReplaced(client, record, discarded))))
-        throw new CliError(
-          `Error: the change also deleted ${path}, as a move does, so undoing only this part could delete the only copy; nothing was changed; ${advice}`,
-        );
-      warning ??= `this undoes only a part of the change, which also includes ${path}; ${advice}`;
-    }
-    const missing = findMissingWrite(history, change.id, (path) => !selection.matches(path));
-    if (missing === undefined) return warning;
-    return `this undoes only a part of the change, which also includes the busy file ${missing.path}; if it moved that file here, this discards the only copy`;
+  const check = async (source: Client): Promise<string | null> => {
+    const { any, busy, movedFrom } = await findUnselectedWrites(source, request, plan);
+    if (movedFrom !== null)
+      throw new CliError(
+        `Error: the change also deleted ${movedFrom}, as a move does, so undoing only this part could delete the only copy; nothing was changed; ${advice}`,
+      );
+    if (busy !== null)
+      return `this undoes only a part of the change, which also includes the busy file ${busy}; if it moved that file here, this discards the only copy`;
+    return any && `this undoes only a part of the change, which also includes ${any}; ${advice}`;
   };
   try {
     return await withLongestHistory(context, '/**', check);
@@ -91,47 +70,22 @@ async function checkUnselectedWrites(
   }
 }
 
-async function hasReplaced(
-  client: Client,
-  { path, revision }: WriteRecord,
-  value: Fingerprint | undefined,
-): Promise<boolean> {
-  if (value === undefined) return false;
-  const query = {
-    glob: path,
-    unit: 'revision',
-    includesBodies: true,
-    allowsGaps: true,
-    allowsBusyGaps: true,
-  } as const;
-  const { changes } = await client.admin.history({ ...query, after: revision - 1 });
-  const body = changes[0]?.previous?.body;
-  return body instanceof Uint8Array && fingerprintBody(body) === value;
-}
-
 /** @throws CliError if the plan deletes most of the selected files, as a much too early target does. */
 export async function rejectMassDeletion(
   { connect, lifts, optionFor }: CommandContext,
   { bareRevision, selection }: UndoRequest,
-  { changes }: CommandPlan,
+  plan: FilePlan,
 ): Promise<void> {
   if (lifts('most-files')) return;
-  const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
-  const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
   const client = await connect();
-  for (const { glob, matches } of selection.selectors) {
-    if (kept.size >= deleted.size) return;
-    for await (const { lease, path } of client.walk(glob.text)) {
-      if (!lease && matches(path) && !deleted.has(path) && kept.add(path).size >= deleted.size)
-        return;
-    }
-  }
+  const found = await findMassDeletion(client, selection, plan);
+  if (found === null) return;
   const advice =
     bareRevision === null
       ? 'check that the target is not too early'
       : `--to ${bareRevision} is a revision, and the latest is ${await client.revision()}; for minutes, write --to ${bareRevision}m`;
   throw createRefusal(
-    `this deletes ${kept.size === 0 ? 'all' : 'most'} of the selected files (${deleted.size}), because they did not exist yet; ${advice}`,
+    `this deletes ${found.keptCount === 0 ? 'all' : 'most'} of the selected files (${found.deletedCount}), because they did not exist yet; ${advice}`,
     optionFor('most-files'),
   );
 }

@@ -1,9 +1,9 @@
 // The commands that an undo prints: to reverse it, to finish it, and to restore what it has skipped.
 import { formatChangeReference } from '../../../base/index.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
 import { listBackupWords, type UndoContext } from './options.ts';
 import type { UndoRequest } from './request.ts';
-import type { Selection } from './selection.ts';
 
 export class UndoCommands {
   readonly #context: UndoContext;

@@ -2,14 +2,14 @@
 import { ClusterError, type Lineage, must, sameLineage } from '../../../base/index.ts';
 import type { WalkedFile } from '../../../client/index.ts';
 import { comparePaths, type Glob, type Path } from '../../../core/paths/index.ts';
+import { walkResuming } from '../../../operations/files/listing.ts';
+import type { FilePlan } from '../../../operations/undo/plan.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import type { RestoredState, StoredFile } from '../../../server/backup/index.ts';
 import { withProgress } from '../../kit/output/progress.ts';
 import type { PastPoint } from '../../kit/times/restore-point.ts';
 import { readBackup } from '../backup/action.ts';
-import { walkResuming } from '../files/listing.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { CommandPlan } from './plan.ts';
-import type { Selection } from './selection.ts';
 
 export type BackupContext = CommandContext<{
   readonly backup?: string;
@@ -55,7 +55,7 @@ export async function planFromBackup(
   context: CommandContext,
   restored: RestoredState,
   { selectors }: Selection,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<void> {
   const { walkRestoredFiles } = await import('../../../server/backup/index.ts');
   const client = await context.connect();

@@ -1,19 +1,19 @@
 // `doozer undo --last`: finds the user's latest command that still has files to undo.
 import { escapeControls, limits, undoActions } from '../../../base/index.ts';
 import { getRevisionBefore } from '../../../core/undo/index.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { describeMissingWrite } from '../../../operations/undo/busy-files.ts';
+import { listNamedChanges, type NamedChange } from '../../../operations/undo/named-changes.ts';
+import { FilePlan } from '../../../operations/undo/plan.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { formatAuthor } from '../../kit/output/records.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
-import { describeMissingWrite } from './busy-files.ts';
 import { describeChange, formatChangeTable } from './change-table.ts';
-import { withLongestHistory } from './members.ts';
-import { listNamedChanges, type NamedChange } from './named-changes.ts';
 import type { UndoContext } from './options.ts';
-import { CommandPlan } from './plan.ts';
-import type { Selection } from './selection.ts';
 import { fillPlan } from './sources.ts';
 
 type Author = { readonly name: string; readonly address: string };
@@ -154,7 +154,7 @@ async function findFirstOpen(
     const change = { kind: 'id', id: candidate.id } as const;
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
     const options = { isOneChange: true, isOnlyDeleted: false, isForced: false };
-    const plan = new CommandPlan(await BodyStore.open(context.terminal), selection, options);
+    const plan = new FilePlan(await BodyStore.open(context.terminal), selection, options);
     try {
       await fillPlan(context, { selection, target, change, bareRevision: null }, plan);
     } finally {

@@ -13,16 +13,16 @@ import {
   mayPredate,
   type Span,
 } from '../../../core/undo/index.ts';
+import { readHistory } from '../../../operations/history/retained-history.ts';
+import { describeBusyGaps } from '../../../operations/undo/busy-files.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import { writtenByField } from '../../../protocol/native/index.ts';
 import { jsonLine } from '../../kit/output/output.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
-import { readHistory } from '../history/retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { describeBusyGaps } from './busy-files.ts';
 import { formatChangeTable, formatPlace, toDirectory } from './change-table.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { UndoContext } from './options.ts';
-import type { Selection } from './selection.ts';
 import { adviseOnEtcdKeys } from './unmatched-arguments.ts';
 
 /** The list has this many changes of each kind that `selectNotable` looks for. */

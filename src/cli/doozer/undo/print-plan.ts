@@ -1,11 +1,11 @@
 import { compareDocuments, formatDifferences } from '../../../core/documents/index.ts';
 import { describeAction, type SkipReason, skipReasons } from '../../../core/undo/index.ts';
+import type { FilePlan, PlannedChange } from '../../../operations/undo/plan.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
 import { bytesField, jsonLine } from '../../kit/output/output.ts';
 import { maskBodies } from '../files/masked-bodies.ts';
 import { formatBody, toText } from '../formats/format.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { CommandPlan, PlannedChange } from './plan.ts';
 
 /** Except in a dry run, the plan shows this many files for each action, and this much of each diff. */
 const preview = { fileCount: 10, lineCount: 12, lineLength: 160 };
@@ -25,7 +25,7 @@ const shortenedSkips = [
 export const formatSkipped = (path: string, reason: SkipReason, isJson: boolean): string =>
   isJson ? jsonLine({ path, action: 'skip', reason }) : `skip ${path}: it ${skipReasons[reason]}\n`;
 
-export function summarisePlan({ changes, skipped }: CommandPlan): string {
+export function summarisePlan({ changes, skipped }: FilePlan): string {
   const counts = actions.map(
     (action) =>
       `${changes.filter((change) => describeAction(change) === action).length} to ${action}`,
@@ -35,7 +35,7 @@ export function summarisePlan({ changes, skipped }: CommandPlan): string {
 
 export async function printPlan(
   { isJson, terminal }: CommandContext,
-  plan: CommandPlan,
+  plan: FilePlan,
   isDryRun: boolean,
 ): Promise<void> {
   const shownMax = isDryRun || isJson ? Number.POSITIVE_INFINITY : preview.fileCount;
@@ -62,7 +62,7 @@ export async function printPlan(
 }
 
 async function formatChange(
-  { bodies }: CommandPlan,
+  { bodies }: FilePlan,
   change: PlannedChange,
   { isDryRun, isJson }: Readonly<Record<'isDryRun' | 'isJson', boolean>>,
 ): Promise<string> {
@@ -86,7 +86,7 @@ async function formatChange(
 }
 
 async function formatKeptValues(
-  { bodies }: CommandPlan,
+  { bodies }: FilePlan,
   { current, past, path }: PlannedChange,
   isDryRun: boolean,
 ): Promise<string> {

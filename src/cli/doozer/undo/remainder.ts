@@ -1,10 +1,10 @@
 // Reports what an undo has left as it was, and how to restore that anyway.
 import { formatPaths } from '../../../core/undo/index.ts';
+import { formatFileCount } from '../../../operations/files/listing.ts';
+import type { FilePlan } from '../../../operations/undo/plan.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { formatFileCount } from '../files/listing.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { UndoCommands } from './commands.ts';
-import type { CommandPlan } from './plan.ts';
 
 const listPaths = (files: readonly { readonly path: string }[]): string[] =>
   files.map(({ path }) => path);
@@ -13,7 +13,7 @@ const listPaths = (files: readonly { readonly path: string }[]): string[] =>
 export function reportOutcome(
   { printNotice }: CommandContext,
   commands: UndoCommands,
-  plan: CommandPlan,
+  plan: FilePlan,
   conflicts: readonly string[],
 ): number {
   const changedCount = plan.changes.length - conflicts.length;
@@ -33,12 +33,12 @@ export function reportOutcome(
 }
 
 /** A file that did not exist in the requested state is not missing from it. */
-const listLeftPaths = ({ skipped }: CommandPlan): string[] =>
+const listLeftPaths = ({ skipped }: FilePlan): string[] =>
   skipped.filter(({ reason }) => reason !== 'createdLater').map(({ file }) => file.path);
 
 function listAdvice(
   commands: UndoCommands,
-  plan: CommandPlan,
+  plan: FilePlan,
   conflicts: readonly string[],
 ): string[] {
   const changed = [...conflicts, ...listPaths(plan.listSkipped('changedLater'))];
@@ -63,7 +63,7 @@ function listAdvice(
  *
  * @throws CliError with advice, if the plan skips all that the user asked for.
  */
-export function checkEmptyPlan(commands: UndoCommands, plan: CommandPlan): void {
+export function checkEmptyPlan(commands: UndoCommands, plan: FilePlan): void {
   checkNoneBlockedByLease(plan);
   const fail = (reason: string): never => {
     const advice = listAdvice(commands, plan, []).join('; ');
@@ -78,7 +78,7 @@ export function checkEmptyPlan(commands: UndoCommands, plan: CommandPlan): void 
 }
 
 /** @throws CliError if a permanent file could not return. */
-export function checkNoneBlockedByLease(plan: CommandPlan): void {
+export function checkNoneBlockedByLease(plan: FilePlan): void {
   const blocked = plan.listSkipped('leased').filter(({ past }) => past?.isLeased === false);
   if (blocked.length === 0) return;
   throw new CliError(

@@ -5,17 +5,16 @@ import {
   truncateForMessage,
 } from '../../../base/index.ts';
 import { getRevisionBefore } from '../../../core/undo/index.ts';
+import type { UndoTarget } from '../../../operations/undo/request.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../../kit/times/restore-point.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { UndoContext } from './options.ts';
-import { isEtcdSelector, type Selection } from './selection.ts';
+import { isEtcdSelector } from './selection.ts';
 
-export type UndoRequest = {
-  readonly selection: Selection;
+export type UndoRequest = UndoTarget & {
   readonly target: PastPoint;
-  /** The one change to undo, which follows `target`. `null` undoes all changes. */
-  readonly change: ChangeReference | null;
   /** The value of --to if it is only a number, which may have been meant as minutes. */
   readonly bareRevision: string | null;
 };

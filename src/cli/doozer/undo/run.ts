@@ -1,14 +1,15 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
-
 import { formatChangeReference, isChangeId, must, undoActions } from '../../../base/index.ts';
 import { describeGaps } from '../../../core/undo/index.ts';
+import { formatFileCount } from '../../../operations/files/listing.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { FilePlan } from '../../../operations/undo/plan.ts';
 import { askYesOrNo } from '../../kit/ask.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../../kit/output/errors.ts';
 import { beginChange } from '../begin-change.ts';
-import { checkWithPrograms } from '../config/write-check.ts';
-import { formatFileCount } from '../files/listing.ts';
-import { applySteps } from '../files/steps.ts';
+import { checkWithPrograms } from '../files/check-programs.ts';
+import { runSteps } from '../files/run-steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
@@ -18,9 +19,7 @@ import { checkKubernetesPlan } from './kubernetes/check.ts';
 import { verifyKubernetesObjects } from './kubernetes/verify.ts';
 import { findLastCommand } from './last-command.ts';
 import { listChanges } from './list.ts';
-import { withLongestHistory } from './members.ts';
 import type { UndoContext } from './options.ts';
-import { CommandPlan } from './plan.ts';
 import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
 import { checkEmptyPlan, checkNoneBlockedByLease, reportOutcome } from './remainder.ts';
 import { parseChange, parseUndoRequest, rejectChangeId, type UndoRequest } from './request.ts';
@@ -41,7 +40,7 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
     );
     return status.done;
   }
-  const plan = new CommandPlan(await BodyStore.open(terminal), selection, {
+  const plan = new FilePlan(await BodyStore.open(terminal), selection, {
     isOneChange: request.change !== null,
     isOnlyDeleted: options.deleted === true,
     isForced: context.lifts('later-writes'),
@@ -104,7 +103,7 @@ function adviseOnLaterFiles(
   context: UndoContext,
   { change, selection }: UndoRequest,
   source: PlanOrigin['source'],
-  plan: CommandPlan,
+  plan: FilePlan,
 ): void {
   if (change !== null) return;
   const list = formatDoozerCommand(context, 'undo', ...selection.words);
@@ -121,7 +120,7 @@ function adviseOnLaterFiles(
     );
 }
 
-async function confirm({ lifts, terminal }: UndoContext, { changes }: CommandPlan): Promise<void> {
+async function confirm({ lifts, terminal }: UndoContext, { changes }: FilePlan): Promise<void> {
   if (lifts('undo-plan')) return;
   if (terminal.prompt === undefined)
     throw new CliError(
@@ -134,7 +133,7 @@ async function confirm({ lifts, terminal }: UndoContext, { changes }: CommandPla
 /** These writes change no value, so a script without --yes succeeds without them. */
 async function confirmRewrites(
   { lifts, terminal }: UndoContext,
-  { rewrites }: CommandPlan,
+  { rewrites }: FilePlan,
 ): Promise<boolean> {
   if (rewrites.length === 0) return false;
   const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone?`;
@@ -146,7 +145,7 @@ export async function beginUndo(
   { connect, options, purpose }: UndoContext,
   { change }: UndoRequest,
   revision: number,
-  { forcedCount, undoneSenders }: CommandPlan,
+  { forcedCount, undoneSenders }: FilePlan,
 ): Promise<void> {
   const client = await connect();
   const [sender, other] = undoneSenders;
@@ -169,7 +168,7 @@ export async function beginUndo(
 async function applyPlan(
   context: CommandContext,
   commands: UndoCommands,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<string[]> {
   const { isJson, printNotice, terminal } = context;
   const client = await context.connect();
@@ -177,7 +176,7 @@ async function applyPlan(
   const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
   printNotice(`doozer: to undo this, run: ${commands.formatReversal(paths, id)}`);
   const conflicts: string[] = [];
-  await applySteps(context, plan.readSteps(), {
+  await runSteps(context, plan.readSteps(), {
     name: 'the undo',
     resumeAdvice: `run: ${commands.formatRepeated()}`,
     stepCount: plan.changes.length,
@@ -192,10 +191,10 @@ async function applyPlan(
 async function applyRewrites(
   context: CommandContext,
   commands: UndoCommands,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<void> {
   const steps = plan.readSteps(plan.rewrites.map((file) => ({ file, dependsOn: undefined })));
-  await applySteps({ ...context, printNotice: () => undefined }, steps, {
+  await runSteps({ ...context, printNotice: () => undefined }, steps, {
     name: 'the undo',
     resumeAdvice: `run: ${commands.formatRepeated()}`,
     onConflict: async () => undefined,

@@ -2,18 +2,19 @@
 import { ClusterError } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { getRevisionBefore, isUndoable } from '../../../core/undo/index.ts';
+import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { readHistory } from '../../../operations/history/retained-history.ts';
+import { describeMissingWrite, findMissingWrite } from '../../../operations/undo/busy-files.ts';
+import { planFromHistory } from '../../../operations/undo/from-history.ts';
+import type { FilePlan } from '../../../operations/undo/plan.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
+import { withProgress } from '../../kit/output/progress.ts';
 import { withUnixTimeHint } from '../../kit/times/restore-point.ts';
-import { readHistory } from '../history/retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { describeMissingWrite, findMissingWrite } from './busy-files.ts';
 import { planChangeFromBackup } from './change-from-backup.ts';
 import { findBackup, planFromBackup, readTargetState } from './from-backup.ts';
-import { planFromHistory } from './from-history.ts';
-import { withLongestHistory } from './members.ts';
 import type { UndoContext } from './options.ts';
-import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
 export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revision: number };
@@ -22,14 +23,14 @@ export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revis
 export const fillPlan = (
   context: UndoContext,
   request: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<PlanOrigin> =>
   withUnixTimeHint(request.target, fillFromAnySource(context, request, plan));
 
 async function fillFromAnySource(
   context: UndoContext,
   request: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<PlanOrigin> {
   const { change } = request;
   if (
@@ -67,16 +68,19 @@ function fail(reason: string): never {
 async function fillFromHistory(
   context: CommandContext,
   request: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
   allowsGaps: boolean,
 ): Promise<number | string> {
+  const client = await context.connect();
   const tryHistory = (source: Client): Promise<number | null> =>
-    planFromHistory(context, source, request, plan, allowsGaps).catch((error: unknown) => {
+    withProgress(context.terminal, (show) =>
+      planFromHistory(client, source, request, plan, allowsGaps, show),
+    ).catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_COMPACTED') return null;
       throw error;
     });
   return (
-    (await tryHistory(await context.connect())) ??
+    (await tryHistory(client)) ??
     withLongestHistory(
       context,
       request.selection.enclosingGlob,
@@ -92,7 +96,7 @@ async function fillFromHistory(
 async function fillFromBackup(
   context: UndoContext,
   { change, selection, target }: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<number> {
   const found = await findBackup(context);
   const { lineage, url } = typeof found === 'string' ? fail(found) : found;

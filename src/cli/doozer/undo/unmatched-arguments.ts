@@ -2,14 +2,14 @@
 import { ClusterError, formatShellCommand } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { isUndoable } from '../../../core/undo/index.ts';
+import { readHistory } from '../../../operations/history/retained-history.ts';
+import type { FilePlan } from '../../../operations/undo/plan.ts';
+import type { SelectedArgument } from '../../../operations/undo/selection.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { PastPoint } from '../../kit/times/restore-point.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
-import { readHistory } from '../history/retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
-import type { SelectedArgument } from './selection.ts';
 
 /**
  * Warns about each unchanged argument that may mean etcd keys.
@@ -19,7 +19,7 @@ import type { SelectedArgument } from './selection.ts';
 export async function checkArguments(
   context: CommandContext,
   { change, selection, target }: UndoRequest,
-  plan: CommandPlan,
+  plan: FilePlan,
 ): Promise<void> {
   const client = await context.connect();
   const problems: string[] = [];

@@ -1,13 +1,12 @@
 // Commands that write one file.
-
 import { ClusterError, formatShellCommand } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { valueBytesMaxAt } from '../../../core/paths/index.ts';
+import { isClusterPath } from '../../../operations/files/listing.ts';
 import { parseRevisionArgument } from '../../kit/arguments/numbers.ts';
 import { checkPathArgument } from '../../kit/arguments/path-argument.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { checkDeletion, checkWithPrograms } from '../config/write-check.ts';
-import { isClusterPath } from '../files/listing.ts';
+import { checkDeletion, checkWithPrograms } from '../files/check-programs.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { deletePrefix, deleteTree } from '../rm/delete-tree.ts';
 import type { Action, CommandContext } from '../subcommand.ts';

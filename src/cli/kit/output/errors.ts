@@ -1,6 +1,7 @@
 import { ClusterError, type ErrorCode, parseRevisionMismatch } from '../../../base/index.ts';
 import { ignoredSecretRemark, noSecretAdvicePrefix } from '../../../client/discovery/index.ts';
 import { oldestRevision } from '../../../client/index.ts';
+import { throwWithUnknownEffect } from '../../../operations/errors.ts';
 import { CliError, status } from './cli-error.ts';
 import type { Json } from './output.ts';
 
@@ -71,8 +72,7 @@ export function withErrorPath(path: string, error: unknown): unknown {
 export function rethrowWithUnknownEffect(error: unknown): never {
   const effect = 'unknown';
   if (error instanceof CliError) throw new CliError(error.message, error.status, { effect });
-  if (!(error instanceof ClusterError)) throw error;
-  throw Object.assign(new ClusterError(error.code, error.message, { effect }), error);
+  return throwWithUnknownEffect(error);
 }
 
 const getErrorPath = (error: ClusterError): string | null =>

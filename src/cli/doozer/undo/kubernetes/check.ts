@@ -2,10 +2,11 @@
 //
 // The garbage collector records the UIDs of deleted owners (`absentOwnerCache`), and does not remove
 // one when the owner returns. It then deletes dependents without asking the API server for the owner.
+
+import type { FilePlan } from '../../../../operations/undo/plan.ts';
 import { CliError } from '../../../kit/output/cli-error.ts';
 import type { CommandContext } from '../../subcommand.ts';
 import type { UndoContext } from '../options.ts';
-import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { findControllerManagerState } from './controller-manager.ts';
 import { findOrphans } from './missing-owners.ts';
@@ -19,7 +20,7 @@ import { findPlannedObjects, formatObjectCount, type PlannedObjects } from './pl
  */
 export async function checkKubernetesPlan(
   context: UndoContext,
-  plan: CommandPlan,
+  plan: FilePlan,
   revision: number,
 ): Promise<void> {
   for (const { past, path } of plan.changes) {

@@ -7,11 +7,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterError, limits, must } from '../../../../base/index.ts';
 import type { Client } from '../../../../client/index.ts';
 import { compileGlob } from '../../../../core/paths/index.ts';
+import { withLongestHistory } from '../../../../operations/history/longest-history.ts';
+import { readHistory } from '../../../../operations/history/retained-history.ts';
 import { CliError } from '../../../kit/output/cli-error.ts';
-import { readHistory } from '../../history/retained-history.ts';
 import type { CommandContext } from '../../subcommand.ts';
 import { readTargetState } from '../from-backup.ts';
-import { withLongestHistory } from '../members.ts';
 import type { UndoContext } from '../options.ts';
 import { type LeaderLease, parseLease } from './objects.ts';
 

@@ -1,7 +1,7 @@
 // Finds the Kubernetes objects that a plan writes, and the owner references between them.
 import { formatCount } from '../../../../base/index.ts';
 import { isInEtcd } from '../../../../core/paths/index.ts';
-import type { CommandPlan } from '../plan.ts';
+import type { FilePlan } from '../../../../operations/undo/plan.ts';
 import { isOpaque, type ObjectMetadata, parseMetadata } from './objects.ts';
 
 export type PlannedObject = {
@@ -47,10 +47,7 @@ export class PlannedObjects {
 }
 
 /** Recognises objects by their values, so it does not matter how they were selected. */
-export async function findPlannedObjects({
-  bodies,
-  changes,
-}: CommandPlan): Promise<PlannedObjects[]> {
+export async function findPlannedObjects({ bodies, changes }: FilePlan): Promise<PlannedObjects[]> {
   const clusters = new Map<string, PlannedObjects>();
   for (const { current, past, path } of changes) {
     if (past === null || !isInEtcd(path)) continue;

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { formatBar, limits } from '../../../../base/index.ts';
 import type { Client, FileContent } from '../../../../client/index.ts';
+import type { FilePlan } from '../../../../operations/undo/plan.ts';
 import { writeBuffered } from '../../../kit/output/buffered-output.ts';
 import { CliError, status } from '../../../kit/output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../../../kit/output/errors.ts';
@@ -10,7 +11,6 @@ import { withProgress } from '../../../kit/output/progress.ts';
 import { formatDoozerCommand } from '../../files/undo-advice.ts';
 import type { CommandContext } from '../../subcommand.ts';
 import { listBackupWords, type UndoContext } from '../options.ts';
-import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { isNamespacePath } from './namespaces.ts';
 import { parseMetadata } from './objects.ts';
@@ -32,7 +32,7 @@ const progressIntervalMs = 100;
  */
 export async function verifyKubernetesObjects(
   context: UndoContext,
-  plan: CommandPlan,
+  plan: FilePlan,
   revision: number,
 ): Promise<void> {
   const { connect, isJson, printNotice, terminal } = context;

@@ -1,0 +1,61 @@
+// The reasons not to write a change of a configuration, given the responses to its offer.
+
+import type { Client } from '../../client/index.ts';
+import type { Difference } from '../../core/documents/index.ts';
+import { type ConfigSurvey, describeUnread, findObjection } from '../../protocol/native/index.ts';
+import { hasRejection, suggestFollowedPath } from './programs.ts';
+
+/** A reason not to write, and the name of its doubt. */
+export type Objection = {
+  readonly doubt:
+    | 'rejected'
+    | 'silent'
+    | 'new-name'
+    | 'new-type'
+    | 'empty-list'
+    | 'ambiguous-input';
+  readonly reason: string;
+};
+
+type TypedChange = {
+  readonly path: string;
+  readonly differences: readonly Difference[];
+  /** Signs of a typing error. They count unless a program can tell which settings it reads. */
+  readonly doubts?: readonly Objection[] | undefined;
+  /** True if the path is known to be right, although no program follows it. */
+  readonly isPathCertain: boolean;
+};
+
+export function listObjections(offered: ConfigSurvey): Objection[] {
+  const programs = offered.programs.filter(({ verdict }) => verdict !== 'rejects');
+  const rejection = hasRejection(offered) ? findObjection(offered) : null;
+  const silence = findObjection({ ...offered, programs });
+  return [...toObjections('rejected', rejection), ...toObjections('silent', silence)];
+}
+
+const toObjections = (doubt: Objection['doubt'], reason: string | null): Objection[] =>
+  reason ? [{ doubt, reason }] : [];
+
+/** Returns the signs that a change is mistyped. */
+export async function listMistakes(
+  client: Client,
+  { differences, doubts = [], isPathCertain, path }: TypedChange,
+  { programs, unchecked }: ConfigSurvey,
+): Promise<readonly Objection[]> {
+  // A rejection that the user overrides says more than a guess would.
+  if (hasRejection({ programs, unchecked })) return [];
+  const near = isPathCertain
+    ? null
+    : await suggestFollowedPath(client, path, { programs, unchecked });
+  if (near !== null) return toObjections('new-name', `no program follows ${path}; ${near}`);
+  if (programs.every(({ unread }) => unread === undefined)) return doubts;
+  const misspelt = programs.map((program) => ({
+    ...program,
+    unread: program.unread?.filter(({ similar }) => similar !== null),
+  }));
+  const added = differences
+    .filter(({ previous }) => previous === null)
+    .map(({ setting }) => ({ setting, isNew: false }));
+  const lines = describeUnread({ programs: misspelt, unchecked }, path, added);
+  return toObjections('new-name', lines.join('\n  '));
+}

@@ -1,0 +1,200 @@
+// Applies guarded changes to many files, in as few transactions as possible.
+
+import {
+  ClusterError,
+  type ErrorCode,
+  formatBar,
+  limits,
+  listAttempts,
+  type ProgressReporter,
+  TransactionSplitter,
+} from '../../base/index.ts';
+import { type Client, del, put, when } from '../../client/index.ts';
+import { OperationError, throwWithUnknownEffect } from '../errors.ts';
+import { formatFileCount, type ListedFile } from './listing.ts';
+
+/** The change to one file: a write, a deletion, or both for a move. */
+export type FileChangeStep = {
+  /** `revision` is that of the file to replace, or 0 if there must be none. */
+  readonly write?: ListedFile & {
+    readonly body: Uint8Array;
+    readonly lease?: number;
+    /** If true, it is also a conflict if the file has been deleted. */
+    readonly mustExist?: boolean;
+  };
+  readonly remove?: ListedFile;
+  /** With `onConflict`, this step is skipped too if the earlier step for that path was skipped. */
+  readonly dependsOn?: string | undefined;
+};
+
+export type Steps = AsyncIterable<FileChangeStep> | Iterable<FileChangeStep>;
+
+/** A move also compares its source, so that only one of two concurrent moves succeeds. */
+const countOperations = ({ remove, write }: FileChangeStep): number =>
+  remove && write ? 3 : 1 + Number(write?.mustExist === true);
+
+const countBytes = ({ remove, write }: FileChangeStep): number =>
+  (write ? write.path.length * (write.mustExist ? 2 : 1) + write.body.length : 0) +
+  (remove?.path.length ?? 0) * (write ? 2 : 1);
+
+type Batch = { readonly steps: readonly FileChangeStep[]; readonly isLast: boolean };
+
+async function* toBatches(all: Steps): AsyncGenerator<Batch> {
+  const splitter = new TransactionSplitter<FileChangeStep>();
+  for await (const step of all) {
+    const share = { operationCount: countOperations(step), bytes: countBytes(step) };
+    const steps = splitter.add(step, share);
+    if (steps.length > 0) yield { steps, isLast: false };
+  }
+  const steps = splitter.takeBatch();
+  if (steps.length > 0) yield { steps, isLast: true };
+}
+
+/** A body of nearly the maximum size fits in a plain write, but not in a transaction. */
+const isOversized = (step: FileChangeStep): boolean =>
+  countBytes(step) > limits.transactionBytesMax;
+
+const isWhole = ({ isLast, steps }: Batch): boolean =>
+  isLast && !steps.some((step) => step.remove !== undefined && isOversized(step));
+
+/** Returns true if `applySteps` would apply all the steps at once. */
+export async function isAtomic(steps: Steps): Promise<boolean> {
+  const first = await toBatches(steps).next();
+  return first.done === true || isWhole(first.value);
+}
+
+export const notAtomicReason = `exceeds one transaction (${limits.transactionOperationsMax} operations or 1 MiB), so it is not atomic`;
+
+/** `isDependent` is true if only the step's `dependsOn` had a conflict. */
+type ConflictListener = (path: string, isDependent: boolean) => Promise<void>;
+
+export type BulkOperation = {
+  /** Such as "the import". */
+  readonly name: string;
+  /** Completes "if it fails, ...". */
+  readonly resumeAdvice: string;
+  /** The total for the progress line, if it is known. */
+  readonly stepCount?: number;
+  /** If given, a step that conflicts with another client's write is skipped and reported here. */
+  readonly onConflict?: ConflictListener;
+  /** Files that the caller leaves out. With `onConflict`, a step that depends on one is skipped too. */
+  readonly excludedPaths?: Iterable<string>;
+  readonly notify?: (message: string) => void;
+  readonly show?: ProgressReporter;
+};
+
+/**
+ * Applies the steps in order, and warns first if they need several transactions.
+ *
+ * @throws OperationError if another client has changed one of the files, unless there is an
+ * `onConflict`.
+ */
+export async function applySteps(
+  client: Client,
+  steps: Steps,
+  { name, onConflict, resumeAdvice, stepCount, excludedPaths, notify, show }: BulkOperation,
+): Promise<{ readonly count: number; readonly isAtomic: boolean }> {
+  let count = 0;
+  let isAtomic = true;
+  const skippedPaths = new Set(excludedPaths);
+  try {
+    for await (const batch of toBatches(steps)) {
+      if (isAtomic && !isWhole(batch)) {
+        isAtomic = false;
+        notify?.(`warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
+      }
+      await (onConflict
+        ? applySkippingConflicts(client, batch.steps, skippedPaths, onConflict)
+        : applyBatch(client, batch.steps));
+      count += batch.steps.length;
+      show?.(
+        () => `${stepCount ? `${formatBar(count, stepCount)} ` : ''}${formatFileCount(count)} done`,
+      );
+    }
+  } catch (error) {
+    if (count > 0) notify?.(`${name} stopped after ${formatFileCount(count)}`);
+    const isExpired = error instanceof ClusterError && error.code === 'ERR_NO_LEASE';
+    if (!(error instanceof ClusterError) || (error.code !== 'ERR_REV_MISMATCH' && !isExpired)) {
+      if (isAtomic) throw error;
+      throwWithUnknownEffect(error);
+    }
+    const outcome = isAtomic ? 'nothing was changed' : `to finish, ${resumeAdvice}`;
+    const line = isExpired
+      ? `a file expired during ${name}; ${outcome}`
+      : `another client changed a file during ${name}; ${outcome} (${error.message})`;
+    throw new OperationError(line, 'conflict', isAtomic ? 'none' : 'unknown');
+  }
+  return { count, isAtomic };
+}
+
+const conflictCodes: readonly ErrorCode[] = [
+  'ERR_REV_MISMATCH',
+  'ERR_IS_DIRECTORY',
+  'ERR_NOT_DIRECTORY',
+];
+
+async function applySkippingConflicts(
+  client: Client,
+  steps: readonly FileChangeStep[],
+  skippedPaths: Set<string>,
+  onConflict: ConflictListener,
+): Promise<void> {
+  const isDependent = ({ dependsOn }: FileChangeStep): boolean =>
+    dependsOn !== undefined && skippedPaths.has(dependsOn);
+  for (const { items, halve } of listAttempts(steps)) {
+    const hasDependent = items.some(isDependent);
+    try {
+      if (!hasDependent && (await tryApplyBatch(client, items))) continue;
+      if (items.length > 1) {
+        halve();
+        continue;
+      }
+      const path = (items[0]?.write ?? items[0]?.remove)?.path ?? '';
+      skippedPaths.add(path);
+      await onConflict(path, hasDependent);
+    } catch (error) {
+      // Another part of the batch may have been applied.
+      if (items !== steps) throwWithUnknownEffect(error);
+      throw error;
+    }
+  }
+}
+
+/** Returns false after a conflict. */
+async function tryApplyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<boolean> {
+  try {
+    await applyBatch(client, steps);
+    return true;
+  } catch (error) {
+    if (error instanceof ClusterError && conflictCodes.includes(error.code)) return false;
+    throw error;
+  }
+}
+
+async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<void> {
+  const terms = ({ lease, revision }: NonNullable<FileChangeStep['write']>) => ({
+    guard: revision,
+    ...(lease ? { lease } : {}),
+  });
+  const [first] = steps;
+  if (first?.write !== undefined && isOversized(first)) {
+    const { remove, write } = first;
+    // The guard of a plain write also accepts a missing file.
+    if (write.mustExist && (await client.stat(write.path)) === null)
+      throw new ClusterError('ERR_REV_MISMATCH', `${write.path} was deleted`);
+    await client.set(write.path, write.body, terms(write));
+    if (remove) await client.delete(remove.path, { ifRevision: remove.revision });
+    return;
+  }
+  const { succeeded } = await client.transact({
+    compares: steps.flatMap(({ remove, write }) => {
+      const compared = write?.mustExist ? write : write && remove;
+      return compared ? [when.changed(compared.path, '=', compared.revision)] : [];
+    }),
+    ifTrue: steps.flatMap(({ remove, write }) => [
+      ...(write ? [put(write.path, write.body, terms(write))] : []),
+      ...(remove ? [del(remove.path, { guard: remove.revision })] : []),
+    ]),
+  });
+  if (!succeeded) throw new ClusterError('ERR_REV_MISMATCH', 'a source was written or deleted');
+}

@@ -1,0 +1,82 @@
+import type { Client, WalkedFile } from '../../client/index.ts';
+import {
+  addToQueue,
+  blockEnclosingLocks,
+  isLeasedForLocks,
+  type LockQueue,
+  listQueueGlobs,
+  locateEntry,
+  type QueueEntry,
+  type ShareSummary,
+  summariseShare,
+} from '../../core/locks/index.ts';
+import { comparePaths, compileGlob, isInEtcd, type Path } from '../../core/paths/index.ts';
+import { ignoreErrors } from '../errors.ts';
+
+type WalkedEntry = QueueEntry & { readonly file: WalkedFile };
+
+export type FoundEntry = {
+  readonly file: WalkedFile;
+  readonly isHeld: boolean;
+  /** Set if the entry stands for a whole shared job. */
+  readonly share?: ShareSummary<unknown> & { readonly path: string };
+};
+
+/** Returns the holders and waiters at or below the path or glob `selection`, in queue order. */
+export async function findLocks(client: Client, selection: string): Promise<FoundEntry[]> {
+  const queues = new Map<string, LockQueue<WalkedEntry>>();
+  const seen = new Set<string>();
+  let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
+  const addFiles = async (files: AsyncIterable<WalkedFile>): Promise<void> => {
+    for await (const file of files) {
+      const { path, revision: changed, lease } = file;
+      const created = file.etcdCreated ?? file.created;
+      const isLeased = isLeasedForLocks(path, lease);
+      if (isLeased && isInEtcd(path)) etcdLeaseIds ??= await readEtcdLeaseIds(client);
+      const etcdLeaseId = etcdLeaseIds?.get(lease);
+      const placement = locateEntry({ path, created, changed, isLeased, etcdLeaseId });
+      if (placement === null || seen.has(path)) continue;
+      seen.add(path);
+      addToQueue(queues, { ...placement, path, file });
+    }
+  };
+
+  const below = selection === '/' ? '/**' : `${selection}/**`;
+  const listing = client.walk(below);
+  await addFiles(listing);
+  const options = listing.at === null ? {} : { revision: listing.at };
+  const addReadable = (glob: string) =>
+    addFiles(client.walk(glob, options)).catch(ignoreErrors('ERR_ACCESS_DENIED'));
+  await addReadable(selection);
+  const selected = new Set(seen);
+
+  // The state of an entry also depends on those outside the selection, such as a reader's on the writers.
+  const [belowGlob, selectionGlob] = [compileGlob(below), compileGlob(selection)];
+  for (const glob of [...queues.values()].flatMap(({ first }) => listQueueGlobs(first))) {
+    if (belowGlob?.matches(glob as Path) !== true) await addReadable(glob);
+  }
+  for (const { first } of queues.values()) blockEnclosingLocks(queues, first);
+
+  return [...queues.values()]
+    .filter(({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path))
+    .sort((a, b) => comparePaths(a.id as Path, b.id as Path))
+    .flatMap((queue) =>
+      queue.first.kind === 'share'
+        ? toShareEntry(queue)
+        : queue.entries
+            .filter(({ path }) => selected.has(path))
+            .sort((a, b) => a.token - b.token)
+            .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
+    );
+}
+
+function toShareEntry({ entries, first }: LockQueue<WalkedEntry>): FoundEntry {
+  const summary = summariseShare(entries, ({ file }) => file.text());
+  return { file: first.file, isHeld: true, share: { ...summary, path: first.lock } };
+}
+
+/** Maps the leases that this client may see to their etcd ids. */
+async function readEtcdLeaseIds({ admin }: Client): Promise<Map<number, string | null>> {
+  const leases = await admin.leases().catch(ignoreErrors('ERR_ACCESS_DENIED'));
+  return new Map(leases?.map(({ id, etcdId }) => [id, etcdId]));
+}

@@ -1,0 +1,121 @@
+// Collects the files to undo from a series of writes. The first write to undo holds a file's old version.
+import type { ProgressReporter } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/index.ts';
+import { walkResuming } from '../files/listing.ts';
+import type { BusyGap } from '../history/retained-history.ts';
+import { checkFileCount, type FilePlan, type PastFile, type PlannedChange } from './plan.ts';
+import type { Selection } from './selection.ts';
+
+const concurrentReadsMax = 32;
+
+type CollectedFile = {
+  readonly file: ChangedFile;
+  readonly past: PastFile | null;
+  /** True if the file did not exist before, and was created without a lease. */
+  readonly isNew: boolean;
+};
+
+export class FileCollector {
+  readonly #plan: FilePlan;
+  /** Selects the writes of one change. `null` selects all. */
+  readonly #matches: ((record: WriteRecord) => boolean) | null;
+  readonly #show: ProgressReporter;
+  readonly #fileByPath = new Map<string, CollectedFile>();
+  #busyGapByPath = new Map<string, BusyGap>();
+
+  constructor(
+    plan: FilePlan,
+    matches: ((record: WriteRecord) => boolean) | null,
+    show: ProgressReporter,
+  ) {
+    this.#plan = plan;
+    this.#matches = matches;
+    this.#show = show;
+  }
+
+  /** Takes the writes to the selected files, oldest first and up to the present. */
+  async add(record: WriteRecord, readPrevious: () => Promise<Uint8Array>): Promise<void> {
+    const { isLeased, path, previous } = record;
+    const known = this.#fileByPath.get(path)?.file;
+    if (known !== undefined) {
+      if (this.#matches === null || !known.needsValues) return known.skip(record);
+      const replaced = previous && this.#plan.bodies.fingerprint(await readPrevious());
+      return known.follow(record, this.#matches(record), replaced);
+    }
+    if (this.#matches?.(record) === false) return;
+    const past = previous && (await this.#plan.storeVersion(previous, await readPrevious()));
+    if (this.#matches !== null) this.#plan.undoneSenders.add(toSenderKey(record));
+    const isNew = past === null && !isLeased;
+    const { size } = this.#fileByPath.set(path, { file: new ChangedFile(record), past, isNew });
+    checkFileCount(size);
+    this.#show(() => `${size} changed files found`);
+  }
+
+  /** Takes the gaps that may hide a write to undo. */
+  setBusyGaps(gaps: readonly BusyGap[]): void {
+    this.#busyGapByPath = new Map(gaps.map((gap) => [gap.path, gap]));
+  }
+
+  /** Compares the collected files with the cluster, and adds them to the plan. They follow the revision `after`. */
+  async finish(client: Client, selection: Selection, after: number): Promise<void> {
+    const plan = this.#plan;
+    const hasGaps = plan.gapsEndRevision > 0;
+    const files = [...this.#fileByPath.values()];
+    for (let at = 0; at < files.length; at += concurrentReadsMax) {
+      const batch = files.slice(at, at + concurrentReadsMax);
+      const found = await Promise.all(
+        batch.map(async ({ file }) =>
+          file.latestRevision === 0 && !hasGaps ? null : client.get(file.path),
+        ),
+      );
+      for (const [i, { file, isNew, past }] of batch.entries()) {
+        const current = await plan.storeCurrent(found[i] ?? null);
+        const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
+        const planned = { path: file.path, past, current, isWrittenByHand };
+        if (this.#lacksPast(file, after)) this.#skipBusy(planned);
+        else if (this.#matches !== null) plan.add(planned, file.isChangedLater(current));
+        else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
+          if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');
+        } else {
+          if (current === null && isNew) plan.addCreatedAndDeleted(file.path);
+          plan.add(planned, false);
+        }
+      }
+      this.#show(() => `${at} of ${files.length} files compared`);
+    }
+    for (const path of this.#busyGapByPath.keys()) {
+      if (this.#fileByPath.has(path)) continue;
+      this.#skipBusy({
+        path,
+        past: null,
+        current: await plan.storeCurrent(await client.get(path)),
+      });
+    }
+    if (!hasGaps || this.#matches !== null || plan.options.isOnlyDeleted) return;
+    // All writes to these counters are in the gaps.
+    const seen = new Set(this.#busyGapByPath.keys());
+    for (const { glob, matches } of selection.selectors) {
+      for await (const file of walkResuming((path) => client.walk(glob.text, { after: path }))) {
+        const { lease, path, revision } = file;
+        const isOmitted = revision > after && revision <= plan.gapsEndRevision && !lease;
+        if (!isOmitted || !matches(path) || this.#fileByPath.has(path) || seen.has(path)) continue;
+        seen.add(path);
+        plan.skip({ path, past: null, current: await plan.storeCurrent(file) }, 'historyGap');
+      }
+    }
+  }
+
+  /** Returns true if the first write to undo may be in the gap of a busy file. */
+  #lacksPast({ firstRevision, pastRevision, path }: ChangedFile, after: number): boolean {
+    const gap = this.#busyGapByPath.get(path);
+    if (gap === undefined) return false;
+    if (this.#matches !== null) return true;
+    return gap.first < firstRevision && (pastRevision === 0 || pastRevision > after);
+  }
+
+  #skipBusy(file: PlannedChange): void {
+    if (file.current === null || !this.#plan.options.isOnlyDeleted)
+      this.#plan.skip(file, 'busyFile');
+  }
+}
