@@ -132,6 +132,14 @@ const floorsWithShards: CoverageCounts = {
   shardsTakenOver: 150,
 };
 
+/** These clients replace the key takers. */
+const floorsWithExpiry: CoverageCounts = {
+  keySets: 0,
+  filesExpired: 3000,
+  filesOutlived: 3000,
+  upgradesFinished: 300,
+};
+
 const floorsWithRepair: CoverageCounts = {
   startsWithoutCount: 150,
   hiddenFounders: 100,
@@ -177,6 +185,7 @@ export function findCoverageGaps(
     etcd,
     repair,
     shards,
+    expiry,
     supervised,
   }: PlanFeatures & { readonly repair?: boolean; readonly supervised?: boolean } = {},
 ): string[] {
@@ -187,6 +196,7 @@ export function findCoverageGaps(
   for (const [name, floor] of Object.entries({
     ...floors,
     ...(shards && floorsWithShards),
+    ...(expiry && floorsWithExpiry),
     ...(oldCopies && { writesSetAside: 30 }),
     ...floorsWithImages,
   })) {

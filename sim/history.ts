@@ -69,6 +69,7 @@ export type RequestedWrite =
       readonly body: string;
       readonly guard: number;
       readonly lease?: number;
+      readonly ttlMs?: number;
     }
   | { readonly kind: 'delete'; readonly path: string; readonly guard: number }
   | {
@@ -76,6 +77,7 @@ export type RequestedWrite =
       readonly prefix: string;
       readonly body: string;
       readonly lease?: number;
+      readonly ttlMs?: number;
     }
   /** Increments of one path have unique deltas within a run, unless both are in transactions. */
   | {
@@ -85,6 +87,8 @@ export type RequestedWrite =
       readonly guard: number;
       /** The lifetime of a new counter. Never set in a transaction. */
       readonly lengthMs?: number;
+      readonly ttlMs?: number;
+      readonly isWindow?: boolean;
     };
 
 export type RequestedOperation = RequestedWrite | { readonly kind: 'get'; readonly path: string };
@@ -173,6 +177,7 @@ export type ClientResponse =
         readonly revision: number;
         readonly created?: number;
         readonly lease?: number;
+        readonly ttlMs?: number;
         readonly by?: WrittenBy | null;
       } | null;
       readonly state?: number;
@@ -289,6 +294,8 @@ export class ClientHistory {
   readonly holdersByLease = new Map<number, LeaseHolder>();
   /** Additional clients that renew a lease through a single node, by lease. */
   readonly extraRenewersByLease = new Map<number, LeaseHolder>();
+  /** When each write with a time to live was sent, by its unique body. */
+  readonly promisedLivesByBody = new Map<string, { sentAtMs: number; validForMs: number }>();
   readonly lockHolds: LockHold[] = [];
   readonly guardedWrites: GuardedWrite[] = [];
   readonly shardRuns: ShardRun[] = [];

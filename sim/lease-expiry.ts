@@ -1,5 +1,5 @@
 import { limits } from '../src/base/index.ts';
-import type { Lease } from '../src/core/tree/index.ts';
+import type { Lease, TreeState } from '../src/core/tree/index.ts';
 import type { SimCluster } from './cluster.ts';
 import type { Machine } from './machine.ts';
 import { Violation } from './witness.ts';
@@ -19,6 +19,30 @@ const tenureMs = 700;
  */
 const progressMs = 250;
 
+/** No workload asks for a longer time to live. */
+const ttlMsMax = 2500;
+
+/** A core node may have been removed and stopped receiving entries. */
+function getLatestState(core: readonly Machine[]): TreeState | undefined {
+  const nodes = core.flatMap(({ node }) => node ?? []);
+  return nodes.sort((a, b) => b.status().appliedIndex - a.status().appliedIndex)[0]?.view();
+}
+
+/** Checks that every file with a time to live is deleted. Each new leader may need all of that time again. */
+export async function checkFilesExpire(
+  { checkers: { counts }, world }: SimCluster,
+  core: readonly Machine[],
+): Promise<void> {
+  const [{ elections }, { nowMs }] = [counts, world];
+  while ((getLatestState(core)?.expiringFileCount ?? 0) > 0) {
+    const withinMs =
+      (ttlMsMax / slowestRate + 2 * endedWithinMs) * (1 + counts.elections - elections);
+    if (world.nowMs > nowMs + withinMs)
+      throw new Violation('expiry', `files with a time to live remain after ${withinMs} ms`);
+    await new Promise<void>((resolve) => world.after(25, resolve));
+  }
+}
+
 /**
  * Checks that leases expire once their holders are gone. Leases with deadlines must expire although
  * the leader keeps changing. Other leases must expire within their length, plus that length again
@@ -32,11 +56,7 @@ export async function checkLeasesExpire(
   const { counts } = checkers;
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => world.after(ms, resolve));
   const remaining = (): Lease[] => {
-    // Use the most advanced node, because a core node may have been removed and stopped receiving
-    // entries.
-    const nodes = core.flatMap(({ node }) => node ?? []);
-    const [furthest] = nodes.sort((a, b) => b.status().appliedIndex - a.status().appliedIndex);
-    const all = [...(furthest?.view().leases.entries() ?? [])].map(([, lease]) => lease);
+    const all = [...(getLatestState(core)?.leases.entries() ?? [])].map(([, lease]) => lease);
     return all.filter(({ session }) => session === null);
   };
   const lengthMs = Math.max(0, ...remaining().map((lease) => lease.lengthMs));

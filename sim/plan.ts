@@ -11,6 +11,7 @@ import type { ClockPace } from './process.ts';
 import { drawReplicaPlan, type ReplicaPlan } from './replica-plan.ts';
 import { drawWeighted, type NamesOf, type Weights } from './weights.ts';
 import {
+  drawExpiryTasks,
   drawKeyTasks,
   drawTasks,
   type WorkloadKind,
@@ -41,6 +42,7 @@ const groups = [
 export type StepKind =
   | NamesOf<(typeof groups)[number]>
   | 'move'
+  | 'finishUpgrade'
   | 'throttle'
   | 'quota'
   | 'directoryQuota'
@@ -125,6 +127,8 @@ export type PlanFeatures = {
   readonly members?: boolean;
   /** Adds workers that share a job. */
   readonly shards?: boolean;
+  /** Adds clients that write files with a time to live. Half of these runs start before `finish-upgrade`. */
+  readonly expiry?: boolean;
 };
 
 /**
@@ -151,6 +155,7 @@ export function drawPlan(
     etcd = false,
     members = false,
     shards = false,
+    expiry = false,
   }: PlanFeatures = {},
 ): Plan {
   const prng = createPrng(seed);
@@ -163,11 +168,12 @@ export function drawPlan(
     ...drawQuotas(seed, shape),
     ...drawValueFaults(seed, shape),
     ...drawDirectoryQuotas(seed, shape),
+    ...(expiry ? drawUpgrade(seed, shape) : []),
   ];
   const workloads = [
     ...drawWorkloads(prng, shape),
     ...drawLockers(seed, shape),
-    ...drawKeyTakers(seed, shape),
+    ...(expiry ? drawExpiringWriters(seed, shape) : drawKeyTakers(seed, shape)),
     ...(shards ? drawSharers(seed, shape) : []),
   ];
   const native = { seed, shape, steps, workloads };
@@ -292,6 +298,27 @@ function drawMoves(seed: number, { lengthMs }: RunShape): PlanStep[] {
   return Array.from({ length: 1 + below(2) }, () =>
     stepAt(prng, below(lengthMs), 'move', below(800)),
   );
+}
+
+/** Tries three times to finish an upgrade, in half of the runs. */
+function drawUpgrade(seed: number, { lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0x9f1a1);
+  if (prng.below(2) === 0) return [];
+  return [1, 2, 3].map(() => stepAt(prng, prng.below(lengthMs), 'finishUpgrade', 0));
+}
+
+/** These take the numbers of the key takers. */
+function drawExpiringWriters(seed: number, { lengthMs }: RunShape): WorkloadPlan[] {
+  const prng = createPrng(seed ^ 0xe7b1e);
+  return (['library', 'caller', 'caller'] as const).map((kind, i) => ({
+    name: `${kind.charAt(0)}${12 + i}`,
+    kind,
+    seed: prng.below(2 ** 30),
+    tasks: drawExpiryTasks(prng, 30, Math.ceil(lengthMs / 40)),
+    killedAfterMs: null,
+    waitMaxMs: 5500,
+    sessionLengthMs: 4000,
+  }));
 }
 
 /** Exceeds a machine's memory quota for a while in some runs. Uses a separate PRNG. */

@@ -11,7 +11,7 @@ import { checkSlowLink } from './faults/slow-links.ts';
 import { executeStep } from './faults/steps.ts';
 import { TotalLoss } from './faults/total-loss.ts';
 import { checkValuesReadable } from './faults/value-repair.ts';
-import { checkLeasesExpire } from './lease-expiry.ts';
+import { checkFilesExpire, checkLeasesExpire } from './lease-expiry.ts';
 import type { Machine } from './machine.ts';
 import { calmSettings } from './net/network.ts';
 import type { Plan, PlanSubset } from './plan.ts';
@@ -420,6 +420,7 @@ export class Run extends Simulation {
     if (this.#plan.shape.values !== null) await checkValuesReadable(cluster, core);
     await this.#replicas?.awaitCaughtUp(core);
     await checkLeasesExpire(cluster, core);
+    if (cluster.history.promisedLivesByBody.size > 0) await checkFilesExpire(cluster, core);
     if (this.#plan.etcd !== undefined) await drainEtcdWatches(cluster);
     const { checkers } = cluster;
     const areWatchesDrained = (): boolean =>

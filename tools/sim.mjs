@@ -19,6 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --old-copies   roll machines back to outdated copies of their data directories
   --replicas     add replicas to every run (default: every fourth run)
   --shards       add workers that share a job
+  --expiry       add clients that write files with a time to live, also across finish-upgrade
   --backup       take a backup, lose all machines, and restore each cluster from it; half of
                  the seeds are those of --images
   --images       start machines from disk images, or move the backup, amid other faults
@@ -47,6 +48,7 @@ const { values: options } = parseArgs({
     images: { type: 'boolean', default: false },
     replicas: { type: 'boolean', default: false },
     shards: { type: 'boolean', default: false },
+    expiry: { type: 'boolean', default: false },
     etcd: { type: 'boolean', default: false },
     members: { type: 'boolean', default: false },
     repair: { type: 'boolean', default: false },
@@ -70,6 +72,7 @@ const wanted = {
   images: options.images,
   replicas: options.replicas,
   shards: options.shards,
+  expiry: options.expiry,
   etcd: options.etcd || options.members,
   members: options.members,
   repair: options.repair,
@@ -216,7 +219,7 @@ function report(sim, state) {
   }
   for (const spot of blind) console.error(`coverage too low: ${spot}`);
   for (const { seed, message } of state.failures.slice(0, 20)) {
-    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.shards ? ' --shards' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${alone ? ` --${alone}` : ''}`;
+    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.shards ? ' --shards' : ''}${wanted.expiry ? ' --expiry' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${alone ? ` --${alone}` : ''}`;
     console.error(`npm run sim -- --seed ${seed}${also}   # ${message.split('\n')[0]}`);
   }
   return state.failures.length > 0 || blind.length > 0 ? 1 : 0;

@@ -256,6 +256,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     const { history } = this.#deps;
     if (event.revision > history.highestAppliedRevision)
       history.highestAppliedRevision = event.revision;
+    this.#leaseChecker.onEvent(event);
     this.#eventTable.onEvent(this.clusterModel.getNode(instanceId.node), event);
   };
 
@@ -319,6 +320,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     this.feedChecker.check(this.clusterModel.committedEntries);
     const { getEntryEndRevision } = commands;
     this.#leaseChecker.check();
+    this.#leaseChecker.checkExpiredFiles(tree);
     new OutcomeChecker({ ...this.#deps, counts, tree, writeChecker, getEntryEndRevision }).check();
     for (const watch of history.watches) {
       counts.watches++;

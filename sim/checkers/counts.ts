@@ -44,6 +44,7 @@ export const countNames = [
   'leasesAsked',
   'filesExpired',
   'filesOutlived',
+  'upgradesFinished',
   'ages',
   'turns',
   'turnsWritten',

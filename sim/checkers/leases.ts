@@ -1,7 +1,9 @@
-import { type Command, leaseKey, type TreeState } from '../../src/core/tree/index.ts';
+import { decodeUtf8, expiryAuthorName } from '../../src/base/index.ts';
+import { type Command, type Event, leaseKey, type TreeState } from '../../src/core/tree/index.ts';
 import type { ClientHistory, HistoryOperation, LeaseHolder, LockHold } from '../history.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
+import type { NaiveTree } from './naive/tree.ts';
 import { formatPosition } from './seen-entries.ts';
 import { formatOperation } from './text.ts';
 
@@ -16,6 +18,7 @@ type ClockBounds = () => { readonly fastestRate: number; readonly aheadMs: numbe
  *
  * - A lease does not expire before its holder's deadline, counted from when the holder sent the
  *   last acknowledged renewal (L1).
+ * - A file does not expire before its time to live has passed, counted from when its write was sent.
  * - A request sent after the end of a lease was applied never finds the lease alive (L2).
  * - An acknowledged renewal extends the lease by its full length from when it was sent, and the
  *   reported remaining time is correct.
@@ -28,6 +31,12 @@ export class LeaseChecker {
   readonly #clockBounds: ClockBounds;
   /** When any node first applied the end of each lease. */
   readonly #endsByLease = new Map<number, { readonly atMs: number; readonly isExpiry: boolean }>();
+
+  /** When any node first deleted an expired file, by the revision of the deletion. */
+  readonly #fileEndsByRevision = new Map<
+    number,
+    { readonly atMs: number; readonly path: string }
+  >();
 
   constructor(history: ClientHistory, counts: Counts, clockBounds: ClockBounds) {
     this.#history = history;
@@ -49,6 +58,25 @@ export class LeaseChecker {
         this.#onExpired(at, lease);
         this.#recordLeaseEnd(lease, true);
       }
+    }
+  }
+
+  onEvent({ by, path, revision }: Event): void {
+    if (by?.name === expiryAuthorName && !this.#fileEndsByRevision.has(revision))
+      this.#fileEndsByRevision.set(revision, { atMs: this.#history.nowMs, path });
+  }
+
+  checkExpiredFiles(tree: NaiveTree): void {
+    for (const [revision, { atMs, path }] of this.#fileEndsByRevision) {
+      const body = decodeUtf8(tree.fileAt(path, revision - 1)?.body ?? new Uint8Array());
+      const life = this.#history.promisedLivesByBody.get(body);
+      if (life === undefined) continue;
+      this.#counts.filesOutlived++;
+      if (atMs >= this.#earliestExpiryMs(life)) continue;
+      throw new Violation(
+        'expiry',
+        `${path} expired at ${atMs.toFixed(1)}, but it was written after ${life.sentAtMs.toFixed(1)} for ${life.validForMs} ms`,
+      );
     }
   }
 

@@ -1,7 +1,9 @@
 // The implementation of each kind of plan step.
+
 import type { NodeId } from '../../src/base/index.ts';
 import { slotPath } from '../../src/core/paths/index.ts';
 import type { MembershipChange } from '../../src/core/raft/index.ts';
+import { newestVersion } from '../../src/core/tree/index.ts';
 import type { OldCopy, SimCluster } from '../cluster.ts';
 import {
   damageValues,
@@ -285,6 +287,11 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     if (other === null || other === id) return null;
     return { kind: 'replace', out: id, in: other, keep: step.choice % 2 === 0 };
   }),
+  finishUpgrade: (cluster) => {
+    const command = { kind: 'raiseVersion', behaviourVersion: newestVersion } as const;
+    const onApplied = (): void => void cluster.checkers.counts.upgradesFinished++;
+    cluster.findLeader()?.node?.propose({ command, waiter: { onApplied, onFailed: () => {} } });
+  },
   transfer: (cluster, { nodeId }, { choice }) => {
     const leader = cluster.findLeader();
     cluster.coverageCounts.operatorChanges++;

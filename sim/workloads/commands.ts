@@ -62,18 +62,34 @@ function toPath(text: string): Path {
   return path;
 }
 
+export const getTtl = ({ ttlMs }: { readonly ttlMs?: number }): { ttlMs?: number } =>
+  ttlMs === undefined ? {} : { ttlMs };
+
 function toWrite(asked: RequestedWrite): Write {
   switch (asked.kind) {
     case 'set': {
       const lease = (asked.lease ?? 0) as LeaseId;
       const { guard } = asked;
-      return { kind: 'set', path: toPath(asked.path), body: utf8(asked.body), guard, lease };
+      return {
+        kind: 'set',
+        path: toPath(asked.path),
+        body: utf8(asked.body),
+        guard,
+        lease,
+        ...getTtl(asked),
+      };
     }
     case 'delete':
       return { kind: 'delete', path: toPath(asked.path), guard: asked.guard };
     case 'create': {
       const lease = (asked.lease ?? 0) as LeaseId;
-      return { kind: 'create', prefix: asked.prefix, body: utf8(asked.body), lease };
+      return {
+        kind: 'create',
+        prefix: asked.prefix,
+        body: utf8(asked.body),
+        lease,
+        ...getTtl(asked),
+      };
     }
     case 'count':
       return { ...asked, path: toPath(asked.path) };

@@ -1,7 +1,13 @@
 // Performs requests through the client library, as an application would, and converts the
 // responses.
 import { decodeUtf8, noLease } from '../../src/base/index.ts';
-import type { Client, Operation as ClientOperation, Event, Lease } from '../../src/client/index.ts';
+import type {
+  Client,
+  Operation as ClientOperation,
+  Event,
+  FileContent,
+  Lease,
+} from '../../src/client/index.ts';
 import type { Operation } from '../../src/core/tree/index.ts';
 import type {
   ClientEvent,
@@ -11,7 +17,7 @@ import type {
   ClientResult,
   LeaseHolder,
 } from '../history.ts';
-import { toTransaction } from './commands.ts';
+import { getTtl, toTransaction } from './commands.ts';
 
 export const toObservedEvent = ({ kind, path, body, by, revision }: Event): ClientEvent => ({
   kind,
@@ -56,7 +62,7 @@ export async function performRequest(
     case 'nop':
       return { kind: 'wrote', revision: await client.nop({ signal }) };
     case 'create': {
-      const options = { signal, ...getLeaseOption(context, asked) };
+      const options = { signal, ...getLeaseOption(context, asked), ...getTtl(asked) };
       return {
         kind: 'created',
         ...(await client.createNumbered(asked.prefix, asked.body, options)),
@@ -111,6 +117,12 @@ function freshness({ at, least }: { readonly at: number | null; readonly least?:
 type ReadRequest = Extract<ClientRequest, { readonly kind: 'get' | 'stat' | 'list' | 'walk' }>;
 type ReadOptions = Parameters<Client['read']>[1];
 
+/** The remaining time is an estimate, which the model cannot predict. */
+const toObservedFile = ({ leftMs: _, ...file }: FileContent) => ({
+  ...file,
+  body: decodeUtf8(file.body),
+});
+
 async function read(
   client: Client,
   asked: ReadRequest,
@@ -119,7 +131,7 @@ async function read(
   switch (asked.kind) {
     case 'get': {
       const { file, at } = await client.read(asked.path, options);
-      return { kind: 'value', file: file && { ...file, body: decodeUtf8(file.body) }, state: at };
+      return { kind: 'value', file: file && toObservedFile(file), state: at };
     }
     case 'stat':
       return toStatResponse(await client.stat(asked.path, options));

@@ -56,6 +56,8 @@ export class Requester extends PlainRequester {
         const expires = this.#sendsCommandsDirectly && randomChoice % 5 < 2;
         return expires ? { ...count, path: '/n/expiring', lengthMs: 1500 } : count;
       }
+      case 'expiring':
+        return this.#buildExpiringWrite(randomChoice, paddingBytes);
       case 'keys': {
         const form = keyForms[randomChoice % 3] as KeyForm;
         // Build a 49-bit random value whose lowest bits are unique to this request. For library
@@ -146,6 +148,38 @@ export class Requester extends PlainRequester {
   /** Returns a number that is unique across all clients. */
   #nextUniqueMark(): number {
     return 1 + this.#clientNumber + workloadsMax * this.#uniqueMarkCounter++;
+  }
+
+  #buildExpiringWrite(choice: number, paddingBytes: number): ClientRequest {
+    const ttlMs = 1000 + ((choice >>> 8) % 1500);
+    const body = this.createUniqueBody(paddingBytes);
+    this.history.promisedLivesByBody.set(body, { sentAtMs: this.history.nowMs, validForMs: ttlMs });
+    const path = [...sharedPaths, '/ttl/a', '/ttl/b', '/ttl/c'][(choice >>> 3) % 8] as string;
+    const set = { kind: 'set', path, body, guard: choice % 5 === 0 ? 0 : -1, ttlMs } as const;
+    const count = {
+      kind: 'count',
+      path: '/n/t',
+      delta: this.#nextUniqueMark(),
+      guard: -1,
+      ttlMs,
+    } as const;
+    // Before the upgrade, the library would grant leases for a `set` or `count`, which no request explains.
+    switch (choice % (this.#sendsCommandsDirectly ? 6 : 3)) {
+      case 0:
+        return { kind: 'create', prefix: '/seq/e-', body, ttlMs };
+      case 1:
+        return this.#buildMarkedTransaction(
+          [this.#buildCompare(choice >>> 5)],
+          [set],
+          [{ kind: 'get', path }],
+        );
+      case 2:
+        return this.#buildMarkedTransaction([], [{ ...count, isWindow: true }, set], []);
+      case 3:
+        return { ...count, isWindow: choice % 4 === 1 };
+      default:
+        return set;
+    }
   }
 
   #buildGrant(choice: number): ClientRequest {

@@ -37,7 +37,11 @@ const nativeMixes = [
 /** The mix for clients that only take keys. */
 const keyMix = { keys: 1 } as const;
 
-export type TaskVerb = NamesOf<(typeof legacyMixes | typeof nativeMixes)[number] | typeof keyMix>;
+const expiryMix = { expiring: 6, near: 1 } as const;
+
+export type TaskVerb = NamesOf<
+  (typeof legacyMixes | typeof nativeMixes)[number] | typeof keyMix | typeof expiryMix
+>;
 
 /** One request. The meaning of `randomChoice` depends on the verb. */
 export type Task = {
@@ -108,6 +112,13 @@ export function drawTasks(
 
 export const drawKeyTasks = (prng: Prng, count: number, meanPauseMs: number): Task[] =>
   drawWith(keyMix, prng, count, meanPauseMs);
+
+/** A write that needs the upgrade is retried until its timeout, so each has one. */
+export const drawExpiryTasks = (prng: Prng, count: number, meanPauseMs: number): Task[] =>
+  drawWith(expiryMix, prng, count, meanPauseMs).map((task) => ({
+    ...task,
+    waitMaxMs: task.waitMaxMs ?? 500,
+  }));
 
 function drawWith(mix: Weights<TaskVerb>, prng: Prng, count: number, meanPauseMs: number): Task[] {
   const bulkMax = prng.below(3) === 0 ? 2000 : 60;

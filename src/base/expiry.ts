@@ -1,4 +1,4 @@
-// A file with a time to live has an expiry in place of a lease. See ADR 3.
+// A file with a time to live has an expiry in place of a lease. See ADR 50.
 import { type ClusterTime, type LeaseId, leaseId } from './ids.ts';
 
 /** Above every log index, and so above the id of every lease that is granted. */

@@ -129,7 +129,7 @@ export class Client extends Namespace {
 
   /**
    * Returns the length, remaining time and paths of a lease, or `null` if it does not exist or this
-   * client may not see it.
+   * client may not see it. The `lease` of a file with a `ttl` has a length of 0 and no paths.
    */
   async lease(lease: Lease | number, options: CallOptions = {}): Promise<LeaseReport | null> {
     return this.#components.leases.getReport(lease, captureOptions(options, callRules));

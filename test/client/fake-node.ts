@@ -197,6 +197,13 @@ export class FakeSession {
     const isLast = ({ kind }: NativeRequest) => (kind === this.#node.handledLast ? 1 : 0);
     for (const request of [...decodeRequests(bytes)].sort((a, b) => isLast(a) - isLast(b))) {
       if (!this.#node.sessions.has(this)) return;
+      if (
+        this.#node.cluster.state.behaviourVersion < 9 &&
+        JSON.stringify(request).includes('"ttlMs":')
+      ) {
+        this.send(errorReply({ tag: request.tag, code: 'ERR_UNKNOWN_VERB' }));
+        continue;
+      }
       this.#node.requests.push(request);
       this.#handle(request);
     }

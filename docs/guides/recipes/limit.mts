@@ -1,6 +1,6 @@
 // Limits a user's requests per minute across all machines. Each allowed request costs one write, which suits logins or
 // emails. For thousands per second, reserve a batch with one count and hand it out locally. Visitors decide how many
-// counters exist, and each takes one of the cluster's 100,000 leases for a minute, so give them a quota.
+// counters exist, so give them a quota.
 //
 //   doozer quota /rate --files 50000
 //   node limit.mts ada 5
@@ -19,8 +19,7 @@ async function checkLimit(client: Client, name: string, limit: number): Promise<
   const counter = `/rate/${createHash('sha256').update(name).digest('hex')}`;
   // A flood of requests beyond the limit causes no writes.
   const file = await client.get(counter);
-  const lease = file?.lease && Number(file.text()) >= limit ? await client.lease(file.lease) : null;
-  if (lease !== null) return Math.ceil(lease.leftMs / 1000);
+  if (file?.leftMs && Number(file.text()) >= limit) return Math.ceil(file.leftMs / 1000);
   // The counter is deleted a minute after its first count. If it has lost its expiry, as by a reset to 0, it gets a new one.
   try {
     const { value, leftMs } = await client.countInWindow(counter, 1, { ttl: '1m' });

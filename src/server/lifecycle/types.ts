@@ -64,6 +64,8 @@ export type InstanceOptions = ComponentOptions &
      * Optional.
      */
     readonly seeds?: readonly string[];
+    /** The behaviour version of a new cluster. The simulator lowers it, to finish an upgrade later. */
+    readonly firstBehaviourVersion?: number;
     /** The number of initial voters. If set, each seed may stand for any number of nodes. */
     readonly seedCount?: number;
     /** The etcd peer URL of each seed. If set, a majority of the seeds can bootstrap the cluster. */

@@ -17,6 +17,19 @@ beforeEach(() => {
   return () => vi.restoreAllMocks();
 });
 
+test('files that expire leave the history of other files alone, also across a restart', () => {
+  const site = new Site();
+  site.apply(set('/config'));
+  for (let i = 0; i < 300; i++) {
+    const path = `/seen/${i}`;
+    site.apply(together(set(path, 1, { ttlMs: 1000 }), count('/n')), /./);
+    site.driver.state = { ...site.driver.state, clusterTime: 1000 * (i + 1) };
+    site.apply({ kind: 'expireFiles', wallSeconds: site.seconds, paths: [path] }, /./);
+    if (i === 150) site.restart();
+  }
+  expect([site.driver.state.files.size, site.history.findEvent(1)?.path]).toEqual([2, '/config']);
+});
+
 test('the history omits only routine events, says where, and stays within its space', () => {
   const spy = vi.spyOn(limits, 'pageEntriesMax', 'get').mockReturnValue(7);
   onTestFinished(() => spy.mockRestore());

@@ -311,4 +311,20 @@ export const sessions = [
     test: 'test/client/reads.test.ts',
     edits: [['least: Math.max(least, this.#highestSeenRevision) }', 'least: Math.max(least, 0) }']],
   },
+  {
+    id: 'file-expires-unchecked',
+    bug: 'the tree deletes the files that the leader names, although they were written again since',
+    source: 'etcd#15247',
+    wanted: { expiry: true },
+    file: 'src/core/tree/commands/expiry.ts',
+    edits: [[' && getDeadline(lease) <= draft.clusterTime) draft', ') draft']],
+  },
+  {
+    id: 'file-expires-early',
+    bug: "the leader's cluster time runs twice as fast, so that every time to live is halved",
+    source: 'ADR 3',
+    wanted: { expiry: true },
+    file: 'src/server/node/leases/leader-clock.ts',
+    edits: [['this.#baseTime + elapsedMs', 'this.#baseTime + 2 * elapsedMs']],
+  },
 ];

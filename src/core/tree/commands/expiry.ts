@@ -31,9 +31,11 @@ export function toNewExpiry({ clusterTime }: Draft, ttlMs: number): LeaseId | Re
 }
 
 /** A write may keep the expiry of its file even after the deadline, but adopt only one that lies ahead. */
-export function mayUseExpiry(draft: Draft, old: File | undefined, expiry: LeaseId): boolean {
+export function checkExpiry(draft: Draft, old: File | undefined, expiry: LeaseId): Refusal | null {
   const leftMs = getLeftMs(expiry, draft.clusterTime);
-  return old?.lease === expiry || (leftMs > 0 && leftMs <= limits.ttlMsMax);
+  if (old?.lease === expiry || (leftMs > 0 && leftMs <= limits.ttlMsMax)) return null;
+  const detail = `The expiry ${expiry} ${leftMs > 0 ? 'is more than 366 days away' : 'has passed'}`;
+  return { code: 'ERR_NO_LEASE', errorFileText: 'no such lease', detail };
 }
 
 /** Returns the time until a file with this expiry or lease ends, which for a lease is an upper bound. */
@@ -50,7 +52,7 @@ export const toExpiryAuthorship = ({ wallSeconds }: ExpireFiles): Authorship => 
   wallSeconds,
 });
 
-/** T9: deletes only the files whose deadline has passed, because any may have been written since the proposal. */
+/** T11: deletes only the files whose deadline has passed, because any may have been written since the proposal. */
 export function expireFiles(draft: Draft, { paths }: ExpireFiles): void {
   for (const path of paths) {
     const lease = draft.files.get(path)?.lease ?? 0;

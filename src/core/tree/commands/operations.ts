@@ -32,7 +32,7 @@ import {
   type Write,
 } from '../types.ts';
 import { counterBytesMax } from '../values.ts';
-import { mayUseExpiry, measureLeftMs, toNewExpiry } from './expiry.ts';
+import { checkExpiry, measureLeftMs, toNewExpiry } from './expiry.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
 
 export type WriteOutcome = { readonly kind: 'written'; readonly revision: Revision } | Counted;
@@ -120,8 +120,7 @@ function checkLease(
 ): Refusal | null {
   if (id === noLease) return null;
   if (isInSlots(path)) return { ...badMutation('A slot goes with no lease'), code: 'ERR_BAD_SLOT' };
-  if (isExpiry(id) && behaviourVersion >= expiringFilesVersion)
-    return mayUseExpiry(draft, old, id) ? null : expiryOutOfRange(id);
+  if (isExpiry(id) && behaviourVersion >= expiringFilesVersion) return checkExpiry(draft, old, id);
   const lease = draft.usableLease(id);
   if (lease === undefined) return noSuchLease(id);
   if (old?.lease === id || lease.files.size < leaseFilesMax) return null;
@@ -191,11 +190,6 @@ function countWithTtl(
   const { kind, revision, value } = outcome;
   return { kind, revision, value, leftMs: measureLeftMs(draft, lease) };
 }
-
-const expiryOutOfRange = (id: LeaseId): Refusal => ({
-  ...noSuchLease(id),
-  detail: `The expiry ${id} has passed, or is too far ahead; write with a ttl instead`,
-});
 
 export const noSuchLease = (id: LeaseId): Refusal => ({
   code: 'ERR_NO_LEASE',

@@ -42,8 +42,6 @@ import { WaitLogger } from '../wait-logger.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
 import { buildStateFromEtcd } from './etcd-bootstrap.ts';
 
-/** The behaviour version of clusters that this release bootstraps. */
-const behaviourVersion = newestVersion;
 const idBytes = 10;
 const bootstrapRetryMs = 50;
 
@@ -223,7 +221,7 @@ function createBootstrapCommand(
       epochId: '',
     },
     name: clusterName,
-    behaviourVersion,
+    behaviourVersion: options.firstBehaviourVersion ?? newestVersion,
     limits: { ...defaultTreeLimits, valueBytesMax: limits.valueBytesMax },
     files,
   };

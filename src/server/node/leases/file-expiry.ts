@@ -39,7 +39,7 @@ const checkpointIntervalMs = 5000;
 
 /**
  * Proposes, on the leader, the deletion of files whose expiry has passed. The tree checks each deadline
- * again (T9), so this decides only how late a file is deleted.
+ * again (T11), so this decides only how late a file is deleted.
  *
  * A new leader continues the cluster time from the last entry, so this also writes that time to an idle log.
  */

@@ -1,6 +1,7 @@
 import {
   type ClusterError,
   type ErrorBoundary,
+  isExpiry,
   type LeaseId,
   limits,
   parseRevisionMismatch,
@@ -188,6 +189,7 @@ export class AuthorizedNode implements ClientNode {
     const { leases: known } = this.#node.view();
     const scope = this.#permissions.scope();
     const isOwn = leases.map((id) => {
+      if (isExpiry(id)) return true;
       const lease = known.get(leaseKey(id));
       return (
         lease !== undefined &&

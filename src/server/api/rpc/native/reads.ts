@@ -303,6 +303,8 @@ const badAfterError = ({ after, kind }: OfKind<'list' | 'walk'>): ClusterError =
  */
 function* scanLeaseFiles(request: OfKind<'lease'>, view: View): Scan<NativeReply | ClusterError> {
   const { tag, offset } = request;
+  if (isExpiry(request.lease))
+    return { kind: 'leaseFiles', tag, at: view.revision, lengthMs: 0, paths: [], more: false };
   const lease = view.leases.get(leaseKey(request.lease));
   if (lease === undefined) {
     return new ClusterError(

@@ -179,6 +179,10 @@ export class FakeNode implements NodeHandle {
 
   pin(): void {}
 
+  estimateClusterTime(): number {
+    return this.state.clusterTime;
+  }
+
   oldestRevision(): Revision {
     return this.oldest;
   }

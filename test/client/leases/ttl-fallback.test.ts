@@ -1,11 +1,13 @@
-// `count` with a `ttl`.
+// A `ttl` below behaviour version 9, where it takes a lease.
 import { describe, expect, it } from 'vitest';
+import { put } from '../../../src/client/index.ts';
 import { isSingleFileLease } from '../../../src/core/tree/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { outcomeOf, World } from '../world.ts';
 
 async function connect() {
   const world = new World(1);
+  world.cluster.state = { ...world.cluster.state, behaviourVersion: 8 };
   const [node] = world.nodes;
   const client = world.client();
   await client.set('/else', '');
@@ -19,6 +21,45 @@ async function connect() {
 }
 
 const kind = 'expiringCount';
+
+describe('set with a ttl', () => {
+  it('renews its own lease, also in a namespace, until the time changes', async () => {
+    const shop = (await connect()).client.namespace('/shop');
+    const leases = [];
+    for (const options of [{ ttl: '1h' }, { ttl: '1h' }, { ttl: '60m' }, { ttl: '2h' }, {}]) {
+      await shop.set('/a', '', options);
+      leases.push((await shop.get('/a')).lease);
+    }
+    expect(leases.slice(1).map((lease, i) => Math.sign(lease - leases[i]))).toEqual([1, 0, 1, -1]);
+  });
+
+  it('does not adopt the lease of a running program', async () => {
+    const { client } = await connect();
+    const lease = await client.grant(60_000);
+    await client.set('/held', '', { lease });
+    await client.set('/held', '', { ttl: '1m' });
+    await lease.release();
+    expect(await client.get('/held')).not.toBeNull();
+  });
+
+  it('leaves no lease after a failed condition', async () => {
+    const { client, listLeases } = await connect();
+    await expect(client.set('/else', '', { ifAbsent: true, ttl: '1m' })).rejects.toMatchObject({
+      code: 'ERR_REV_MISMATCH',
+    });
+    expect(listLeases()).toEqual([]);
+  });
+
+  it.each([
+    (client) => client.set('/a', '', { ttl: '25h' }),
+    (client) => client.createNumbered('/a/', '', { ttl: '1m' }),
+    (client) => client.transact({ ifTrue: [put('/a', '', { ttl: '1m' })] }),
+  ])('advises the upgrade for what a lease cannot do: %s', async (write) => {
+    const { client, world } = await connect();
+    await expect(write(client)).rejects.toThrow('"doozer finish-upgrade"');
+    expect(world.cluster.paths('/a')).toEqual([]);
+  });
+});
 
 describe('count with a ttl', () => {
   it('sets the expiry once, and needs one write for an existing counter', async () => {
@@ -158,7 +199,7 @@ it('leaves a node at which counts time out, although it answers their checks', a
 
 it.each([
   [{ ttl: '60' }, 'a duration with a unit'],
-  [{ ttl: '2d' }, 'from "1s" to "24h"'],
+  [{ ttl: '2d' }, 'finish-upgrade'],
   [{ ttlMs: 5 }, 'ttlMs'],
   [{ ttl: '1m', ttlMs: 5000 }, 'only one of'],
 ])('rejects %j, and counts nothing', async (options, message) => {

@@ -1,0 +1,127 @@
+// Writes with a time to live. Each is one request, and one command in the log.
+import { expect, it } from 'vitest';
+import { count, create, put, when } from '../../../src/client/index.ts';
+import { collectWarnings } from '../warnings.ts';
+import { World } from '../world.ts';
+
+const weekMs = 7 * 86_400_000;
+
+async function connect() {
+  const world = new World(1);
+  const client = world.client();
+  const revision = await client.set('/old', '5');
+  const { guard } = await client.lock('/lock');
+  return { world, node: world.nodes[0], client, revision, guard };
+}
+
+it.each([
+  ['set', (c) => c.set('/new', '', { ttl: '7d' })],
+  ['a namespace', (c) => c.namespace('/new').setJson('/a', 1, { ttlMs: weekMs })],
+  ['ifAbsent', (c) => c.set('/new', '', { ttl: '7d', ifAbsent: true })],
+  ['ifRevision', (c, { revision }) => c.set('/old', '', { ttl: '7d', ifRevision: revision })],
+  ['a guarded set', (c, { guard }) => c.set('/new', '', { ttl: '7d', guard })],
+  ['createNumbered', (c) => c.createNumbered('/new/', '', { ttl: '7d' })],
+  [
+    'a guarded createNumbered',
+    (c, { guard }) => c.createNumbered('/new/', '', { ttl: '7d', guard }),
+  ],
+  ['count', (c) => c.count('/new', 1, { ttl: '7d' })],
+  ['a guarded count', (c, { guard }) => c.count('/new', 1, { ttl: '7d', guard })],
+  ['a window that repairs', (c) => c.countInWindow('/old', 1, { ttl: '7d' })],
+  ['a guarded window', (c, { guard }) => c.countInWindow('/old', 1, { ttl: '7d', guard })],
+  ['put', (c) => c.transact({ ifTrue: [put('/new', '', { ttl: '7d' }), put('/order', '')] })],
+  ['create', (c) => c.transact({ ifTrue: [create('/new/', '', { ttl: '7d' })] })],
+  [
+    'ifFalse',
+    (c) =>
+      c.transact({ compares: [when.absent('/old')], ifFalse: [count('/old', 1, { ttl: '7d' })] }),
+  ],
+])('%s takes one request and no lease', async (_, write) => {
+  const { client, node, world, ...terms } = await connect();
+  const before = world.cluster.state;
+  node.requests.length = 0;
+  await write(client, terms);
+  const { appliedIndex, leases } = world.cluster.state;
+  expect([node.requests.length, appliedIndex, leases.size]).toEqual([
+    1,
+    before.appliedIndex + 1,
+    before.leases.size,
+  ]);
+  const files = await client.walk('/**').toArray();
+  expect(files.flatMap(({ leftMs }) => leftMs ?? [])).toEqual([weekMs]);
+});
+
+it('reports the time that is left, which update keeps and a plain set removes', async () => {
+  const { client, world } = await connect();
+  await client.set('/a', '1', { ttl: '1m' });
+  world.cluster.state = { ...world.cluster.state, clusterTime: 20_000 };
+  await client.update('/a', () => '2');
+  const readLeftMs = async () => [
+    (await client.get('/a')).leftMs,
+    (await client.stat('/a')).leftMs,
+  ];
+  expect(await readLeftMs()).toEqual([40_000, 40_000]);
+  const revision = client.floor + 1;
+  expect(await client.countInWindow('/a', 1, { ttl: '1h' })).toEqual({
+    value: 3,
+    revision,
+    leftMs: 40_000,
+  });
+  const { results } = await client.transact({ ifTrue: [count('/a', 1, { ttl: '1h' })] });
+  expect(results).toEqual([{ value: 4, revision: revision + 1, leftMs: 40_000 }]);
+  await client.set('/a', '3');
+  expect(await readLeftMs()).toEqual([undefined, undefined]);
+});
+
+it('does not let a later write overtake one with a ttl', async () => {
+  const { client } = await connect();
+  await Promise.all([client.set('/a', '', { ttl: '1m' }), client.delete('/a')]);
+  expect(await client.get('/a')).toBeNull();
+});
+
+it.each(['cutAfter', 'cutBefore', 'unknownDone', 'twice'] as const)(
+  'counts once in a window after the fault %s',
+  async (fate) => {
+    const { client, world } = await connect();
+    world.fates('count', fate);
+    const counted = await world.outcomeAfter(1000, client.countInWindow('/n', 1, { ttl: '1m' }));
+    expect([counted, world.cluster.textAt('/n')]).toMatchObject([
+      { value: 1, leftMs: 60_000 },
+      '1',
+    ]);
+  },
+);
+
+it('warns once that count leaves a permanent counter so', async () => {
+  const warnings = collectWarnings();
+  const { client } = await connect();
+  await client.set('/other', '0');
+  for (const path of ['/new', '/new', '/old', '/other']) await client.count(path, 1, { ttl: '1m' });
+  expect(warnings).toEqual([expect.stringMatching(/"\/old" does not expire.*countInWindow/)]);
+  expect((await client.get('/old')).lease).toBe(0);
+});
+
+it('says that an expiry cannot be renewed or revoked', async () => {
+  const { client } = await connect();
+  await client.set('/a', '', { ttl: '1m' });
+  const { lease } = await client.get('/a');
+  await expect(client.renew(lease)).rejects.toThrow('write the file again');
+  await expect(client.revoke(lease)).rejects.toThrow('delete the file');
+});
+
+it.each([
+  [{ ttl: '367d' }, 'from "1s" to "366d"'],
+  [{ ttl: '999ms' }, 'from "1s" to "366d"'],
+  [{ ttlMs: 31_622_400_001 }, 'from 1000 to 31622400000'],
+  [{ ttl: 60 }, 'with a unit'],
+  [{ ttl: '1m', ttlMs: 5000 }, 'only one of'],
+  [{ ttl: '1m', lease: 5 }, 'lease'],
+])('rejects %j in every call, and sends nothing', async (options, message) => {
+  const { client, node } = await connect();
+  node.requests.length = 0;
+  for (const write of [client.set, client.createNumbered, put, create])
+    await expect((async () => write('/a', '', options))()).rejects.toThrow(message);
+  for (const write of [client.count, client.countInWindow, count])
+    await expect((async () => write('/a', 1, options))()).rejects.toThrow(message);
+  expect(node.requests).toEqual([]);
+});
