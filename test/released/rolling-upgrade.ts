@@ -112,7 +112,9 @@ export class RollingUpgrade {
       );
       const counter = `/upgrade/hits/${await client.revision()}`;
       await client.count(counter, 1, { ttl: '1h' });
-      expect((await client.get(counter)).lease).toBeGreaterThan(0);
+      await client.set(`${counter}-key`, '', { ifAbsent: true, ttl: '1h' });
+      for (const path of [counter, `${counter}-key`])
+        expect((await client.get(path)).lease).toBeGreaterThan(0);
       await client.close();
       const count = program.written.length;
       await eventually(() => {

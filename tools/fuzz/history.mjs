@@ -127,6 +127,13 @@ const commandsOf = (behaviourVersion) => [
   ...(behaviourVersion >= tree.expiringCountVersion
     ? [[{ kind: 'count', path: '/hits', delta: 1, guard: -1, lengthMs: 60_000 }]]
     : []),
+  ...(behaviourVersion >= tree.expiringFilesVersion
+    ? [
+        [{ ...set('/seen', ''), ttlMs: 1000 }],
+        [{ kind: 'count', path: '/rate', delta: 1, guard: -1, ttlMs: 60_000, isWindow: true }, 8],
+        [{ kind: 'expireFiles', wallSeconds: 1_800_000_000, paths: ['/seen', '/rate'] }],
+      ]
+    : []),
   [set('/a', '8')],
 ];
 

@@ -21,6 +21,14 @@ const row = (native, run, more = {}): Row => ({
 });
 const shorten = (path) => path.slice(-50);
 
+async function openRaw(visitor, client) {
+  const socket = await visitor.openWebSocket('listen', '/client');
+  const version = nativeProtocol.newest;
+  socket.send(encodeClientHello({ version, clusterName: null, secret: visitor.secret, client }));
+  await socket.receive();
+  return socket;
+}
+
 /** Returns the next item that matches, from an iterator that lasts as long as the visitor. */
 async function findNext(visitor, key, open, matches) {
   const items = await visitor.keep(
@@ -130,9 +138,25 @@ export const nativeRows: Record<string, Row> = {
     );
     await client.transact({ ifTrue: [put(path, '', { lease }), del(path)] });
   }),
-  'let a counter expire': row(
+  'let files and counters expire': row(
     'expiringCount',
-    (client, path) => client.count(`/app/expiring${path}`, 1, { ttl: '1s' }),
+    async (client, path, _, visitor) => {
+      await client.set(`/app/expiring${path}/file`, '', { ttl: '1s' });
+      await client.countInWindow(`/app/expiring${path}/window`, 1, { ttl: '1s' });
+      // Only the library of 0.10.0 sends this request to a cluster that has finished its upgrade.
+      const socket = await visitor.keep(
+        'raw',
+        () => openRaw(visitor, 'raw'),
+        (one) => one.close(),
+      );
+      const count = { path: `/app/expiring${path}/leased`, delta: 1, rev: -1, lengthMs: 1000 };
+      socket.send(
+        encodeRequests([
+          { kind: 'expiringCount', tag: 1, ...count, session: 0, seq: 0, ackedBelow: 0 },
+        ]),
+      );
+      await socket.receive();
+    },
     {
       settle: (rig) =>
         eventually(async () =>
@@ -274,15 +298,7 @@ export const nativeRows: Record<string, Row> = {
     covers: { native: 'ping wait' },
     modes: ['new connections'],
     run: async (visitor, name) => {
-      const socket = await visitor.openWebSocket('listen', '/client');
-      const hello = {
-        version: nativeProtocol.newest,
-        clusterName: null,
-        secret: visitor.secret,
-        client: shorten(name),
-      };
-      socket.send(encodeClientHello(hello));
-      await socket.receive();
+      const socket = await openRaw(visitor, shorten(name));
       const [path, rev] = [`/app/${name}`, 2 ** 40];
       socket.send(
         encodeRequests([

@@ -122,18 +122,18 @@ it.each(['its signal', 'close'])('lead rejects if its task fails when %s stops i
 
 describe("a lock's guard", () => {
   const writes = {
-    set: [1, (to, guard) => to.set('/d/a', '2', { guard })],
-    setJson: [1, (to, guard) => to.setJson('/d/a', 2, { guard })],
-    'set with ifAbsent': [1, (to, guard) => to.set('/d/new', '', { guard, ifAbsent: true })],
-    'set with a ttl': [2, (to, guard) => to.set('/d/a', '2', { guard, ttl: '1m' })],
-    delete: [1, (to, guard) => to.delete('/d/a', { guard })],
-    count: [1, (to, guard) => to.count('/d/a', 1, { guard })],
-    'count with a ttl': [3, (to, guard) => to.count('/d/new', 1, { guard, ttl: '1m' })],
-    countInWindow: [2, (to, guard) => to.countInWindow('/d/a', 1, { guard, ttl: '1m' })],
-    createNumbered: [1, (to, guard) => to.createNumbered('/d/', '', { guard })],
-    update: [1, (to, guard) => to.update('/d/a', () => '2', { guard })],
-    deleteTree: [1, (to, guard) => to.deleteTree('/d', { guard })],
-    transact: [1, (to, guard) => to.transact({ ifTrue: [put('/d/a', '2')] }, { guard })],
+    set: (to, guard) => to.set('/d/a', '2', { guard }),
+    setJson: (to, guard) => to.setJson('/d/a', 2, { guard }),
+    'set with ifAbsent': (to, guard) => to.set('/d/new', '', { guard, ifAbsent: true }),
+    'set with a ttl': (to, guard) => to.set('/d/a', '2', { guard, ttl: '1m' }),
+    delete: (to, guard) => to.delete('/d/a', { guard }),
+    count: (to, guard) => to.count('/d/a', 1, { guard }),
+    'count with a ttl': (to, guard) => to.count('/d/new', 1, { guard, ttl: '1m' }),
+    countInWindow: (to, guard) => to.countInWindow('/d/a', 1, { guard, ttl: '1m' }),
+    createNumbered: (to, guard) => to.createNumbered('/d/', '', { guard }),
+    update: (to, guard) => to.update('/d/a', () => '2', { guard }),
+    deleteTree: (to, guard) => to.deleteTree('/d', { guard }),
+    transact: (to, guard) => to.transact({ ifTrue: [put('/d/a', '2')] }, { guard }),
   };
   const read = () => world.cluster.paths('/app/').map((path) => [path, world.cluster.textAt(path)]);
   const countWrites = () => world.nodes[0].requests.filter((each) => 'session' in each).length;
@@ -145,18 +145,15 @@ describe("a lock's guard", () => {
     return { client, app: client.namespace('/app'), lock };
   }
 
-  it.each(Object.entries(writes))(
-    'lets %s write in another namespace',
-    async (_, [cost, write]) => {
-      const { app, lock } = await start();
-      const [before, count] = [read(), countWrites()];
-      await write(app, lock.guard);
-      expect(read()).not.toEqual(before);
-      expect(countWrites() - count).toBe(cost);
-    },
-  );
+  it.each(Object.entries(writes))('lets %s write in another namespace', async (_, write) => {
+    const { app, lock } = await start();
+    const [before, count] = [read(), countWrites()];
+    await write(app, lock.guard);
+    expect(read()).not.toEqual(before);
+    expect(countWrites() - count).toBe(1);
+  });
 
-  it.each(Object.entries(writes))('stops %s of a former holder', async (_, [, write]) => {
+  it.each(Object.entries(writes))('stops %s of a former holder', async (_, write) => {
     const { app, lock } = await start();
     const before = read();
     world.cluster.delete(`/locks${lock.path}`);

@@ -40,6 +40,8 @@ function createApplier(commitIndex: LogIndex): Applier {
   const parts = componentsWith({
     options: { historyRevisions: kept, eventSeconds: 0 },
     raft: { commitIndex },
+    clock: { now: () => 0 },
+    fileExpiry: { onEvents: () => {} },
     writes: { onApplied: () => {} },
     digestExchange: { recordCheckpoint: () => {} },
     owner: { onTermApplied: () => {} },

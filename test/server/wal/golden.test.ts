@@ -124,6 +124,18 @@ describe('version 1 on disk', () => {
     expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 7 });
   });
 
+  test('the identity from behaviour version 9 on, which 0.10.0 rejects', async () => {
+    const { disk, wal } = await writeSampleLog();
+    await wal.updateIdentity({ behaviourVersion: 9 });
+    expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`
+      "647a722d6e6f64650900000039000000860d02f60000000010004e4f44454141
+      41414141414141414141040074657374011000434c5553544552414141414141
+      41414101000000000000000000090000"
+    `);
+    await wal.stop();
+    expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 9 });
+  });
+
   test('the identity from behaviour version 8 on, which 0.6.0 rejects', async () => {
     const { disk, wal } = await writeSampleLog();
     await wal.updateIdentity({ behaviourVersion: 8 });

@@ -14,7 +14,7 @@ for (let version = tree.sessionsVersion; version <= tree.newestVersion; version+
   states.push(applyAll(entriesOf(version)));
 }
 /** The kinds of command that only cluster members propose, never clients. */
-const internalKinds = ['found', 'publish', 'expire', 'raiseVersion', 'unreadable'];
+const internalKinds = ['found', 'publish', 'expire', 'expireFiles', 'raiseVersion', 'unreadable'];
 
 /** The encoder omits a lease of 0, and the sequence numbers of a command without a session. */
 function canonical({ command, ...envelope }) {

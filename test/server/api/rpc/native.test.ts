@@ -154,15 +154,15 @@ test('checks the version, cluster name and secret of a hello and reports the rea
     server.openNativeSession({ ...hello, ...changed }, sink, () => {}).hello;
   expect(sendHello({})).toMatchObject({
     kind: 'welcome',
-    version: 17,
+    version: 18,
     leaderAddress: '127.0.0.1:8046',
   });
   expect(sendHello({ clusterName: null })).toMatchObject({
     kind: 'welcome',
-    version: 17,
+    version: 18,
   });
   // The lower of the two versions is used.
-  expect(sendHello({ version: 18 })).toMatchObject({ kind: 'welcome', version: 17 });
+  expect([17, 19].map((version) => sendHello({ version }).version)).toEqual([17, 18]);
   expect(sendHello({ clusterName: 'other' })).toMatchObject({
     kind: 'refused',
     code: 'ERR_WRONG_CLUSTER',

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { clusterId, soleMembership } from '../../../../src/base/index.ts';
+import { clusterId, getLeftMs, soleMembership } from '../../../../src/base/index.ts';
 import {
   checkTree,
   fileAt,
@@ -39,6 +39,23 @@ test('a new epoch keeps files and leases, ends sessions, and does not renew old 
   expect(isFromEarlierEpoch(before, lease)).toBe(false);
   expect(isFromEarlierEpoch(after, lease)).toBe(true);
   expect(isFromEarlierEpoch(after, after.appliedIndex + 1)).toBe(false);
+});
+
+test('a file with a time to live keeps its remaining time in a new epoch', () => {
+  const driver = new Driver();
+  driver.found();
+  driver.members({ voters: ['A'] });
+  driver.command(
+    { kind: 'set', path: '/seen', body: new Uint8Array(), guard: -1, ttlMs: 90_000 },
+    1000,
+  );
+  driver.command({ kind: 'expireFiles', wallSeconds: 0, paths: [] }, 61_000);
+  const after = nextEpoch(driver.state, {
+    ...{ term: 3, membership: soleMembership(idOf('B'), 'b:1'), keySpaces: [] },
+    lineage: { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' },
+  });
+  checkTree(after);
+  expect(getLeftMs(after.files.get('/seen').lease, after.clusterTime)).toBe(30_000);
 });
 
 test('etcd revisions do not repeat after a restore to a state from before the upgrade', () => {
