@@ -337,6 +337,8 @@ it('reads past files although the history drops older changes meanwhile', async 
   /** Returns a client whose history starts at `oldest` as soon as it is read. */
   const compactedAt = (oldest: number) => ({
     walk: (glob) => client().walk(glob),
+    revision: () => client().revision(),
+    admin: client().admin,
     wait: async () => {},
     watch: (glob, options) => {
       if (options.from >= oldest) return client().watch(glob, options);

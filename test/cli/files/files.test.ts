@@ -48,15 +48,6 @@ describe('doozer put', () => {
     expect(await run(`rm /if/a --if-revision ${revision}`)).toMatchObject({ status: 1 });
     expect(await read('/if')).toEqual({ a: '4' });
   });
-
-  it('attaches a lease for --ttl, and reuses it when the file is refreshed', async () => {
-    await run('put /ttl/a 1 --ttl 600');
-    await run('put /ttl/a 1 --ttl 600');
-    const lease = (await client().get('/ttl/a'))?.lease ?? 0;
-    await run('put /ttl/a 2 --ttl 10m');
-    await run('mv /ttl/a /ttl/b');
-    expect(await client().lease(lease)).toMatchObject({ lengthMs: 600_001, paths: ['/ttl/b'] });
-  });
 });
 
 it('reads and lists files, and exits with 1 for a missing path', async () => {

@@ -81,7 +81,7 @@ describe('doozer undo --to', () => {
     const held = await client().lock(`${dir}/b`);
     const { output } = await run(`${undo} --yes`);
     expect(output).toBe(
-      [released, held].map(({ path }) => `skip ${path}: it has or had a lease\n`).join(''),
+      [released, held].map(({ path }) => `skip ${path}: it has or had a lease or TTL\n`).join(''),
     );
     expect(Object.keys(await read(dir))).toEqual([held.path.slice(dir.length + 1)]);
     await held.release();

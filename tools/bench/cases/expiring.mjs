@@ -90,7 +90,8 @@ function measurePeer(stage, cluster, op) {
 async function compareWithPlain(stage, cluster, op, round) {
   const taken = new Map();
   for (const ttlSecs of round % 2 === 0 ? [0, daySeconds] : [daySeconds, 0]) {
-    const warm = round === 0 ? warmSeconds.first / 2 : laterWarmSeconds;
+    const firstWarmSeconds = taken.size === 0 ? warmSeconds.first : warmSeconds.later;
+    const warm = round === 0 ? firstWarmSeconds : laterWarmSeconds;
     const tool = getLoadTool(stage, 'native');
     taken.set(ttlSecs, await measureWrites(stage, cluster, tool, { op, ttlSecs, warm }));
     await using client = await connectTo(...cluster.addresses);
