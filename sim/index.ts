@@ -6,8 +6,8 @@
 // operator, `ImageRun` checks a backup amid disk images, and `SupervisedRun` checks `doozer run --one`.
 // The fire drills use the exported history checkers on real clusters. Tests and the fuzzer use `memoryDisk`.
 //
-// The same plan always produces the same run, so all time and randomness must come from `World`. No
-// other module imports this one, and it is not packaged.
+// The same plan always produces the same run, so all time and randomness must come from `World`. The
+// product never imports the simulator.
 
 export { createCounts } from './checkers/counts.ts';
 export { findFirstDifference, matchesPartially } from './checkers/matches-partially.ts';

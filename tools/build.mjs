@@ -8,13 +8,14 @@ import {
   isTemporaryClone,
   rejectLinkToTemporaryClone,
 } from './build/global-install.mjs';
-import { compiler, ensureInstalled } from './lib/ensure.mjs';
+import { compiler, ensureInstalled, requireCurrentNode } from './lib/ensure.mjs';
 import { filesUnder, top } from './lib/files.mjs';
 
 // npm runs `prepare` after it has installed the clone's packages, and again before it packs the clone.
 if (isTemporaryClone && existsSync(join(top, 'dist', '.bundled'))) process.exit(0);
 
 const { npm_command, npm_lifecycle_event } = process.env;
+requireCurrentNode();
 rejectLinkToTemporaryClone();
 if (!existsSync(compiler)) {
   // Without the build, a package or a global installation would lack the programs.

@@ -1,6 +1,7 @@
-import { type Membership, sameBytes, sameMembership } from '../../src/base/index.ts';
+import { type Membership, sameBytes } from '../../src/base/index.ts';
 import type { Entry, EntryPayload, Position } from '../../src/core/raft/index.ts';
 import { Violation } from '../witness.ts';
+import { sameMembership } from './same-membership.ts';
 
 /**
  * An entry that some node submitted to its log. An index and a term identify one entry and its

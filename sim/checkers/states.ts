@@ -1,9 +1,10 @@
-import { type Lineage, sameLineage, sameMembership } from '../../src/base/index.ts';
+import { type Lineage, sameLineage } from '../../src/base/index.ts';
 import { formatStateDigest, type TreeState } from '../../src/core/tree/index.ts';
 import type { NodeHandle } from '../../src/server/node/index.ts';
 import { Violation } from '../witness.ts';
 import type { NodeModel } from './node-log.ts';
 import { QuotaChecker } from './quotas.ts';
+import { sameMembership } from './same-membership.ts';
 
 type RecordedState = { readonly view: TreeState; readonly node: string };
 

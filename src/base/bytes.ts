@@ -117,21 +117,3 @@ export function encodeBase32(bytes: Uint8Array): string {
   }
   return text;
 }
-
-/** Decodes unpadded RFC 4648 base32. */
-export function decodeBase32(text: string): Uint8Array {
-  const bytes = new Uint8Array((text.length * 5) >>> 3);
-  let bits = 0;
-  let pending = 0;
-  let at = 0;
-  for (let i = 0; i < text.length; i++) {
-    pending = (pending << 5) | base32.indexOf(text.charAt(i));
-    bits += 5;
-    if (bits >= 8) {
-      bits -= 8;
-      bytes[at++] = (pending >>> bits) & 255;
-      pending &= (1 << bits) - 1;
-    }
-  }
-  return bytes;
-}

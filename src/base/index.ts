@@ -16,7 +16,6 @@ export {
   concatBytes,
   copyBytes,
   decodeAsciiRange,
-  decodeBase32,
   decodeUtf8,
   decodeUtf8Range,
   encodeBase32,
@@ -133,7 +132,6 @@ export {
   listMembers,
   listVoters,
   majority,
-  sameMembership,
   soleMembership,
   toFinalMembership,
 } from './membership.ts';

@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest';
 import {
   compareText,
   createPrng,
-  decodeBase32,
   decodeUtf8,
   encodeBase32,
   noBytes,
@@ -19,23 +18,20 @@ describe('base32', () => {
     ['foobarfoob', 'MZXW6YTBOJTG633C'],
   ])('encodes "%s" as "%s"', (text, encoded) => {
     expect(encodeBase32(utf8(text))).toBe(encoded);
-    expect(decodeUtf8(decodeBase32(encoded))).toBe(text);
   });
 
-  test('round-trips any ten bytes through 16 characters', () => {
+  test('encodes any ten bytes as 16 characters', () => {
     const random = createPrng(2026);
     for (let run = 0; run < 500; run++) {
       const bytes = Uint8Array.from({ length: 10 }, () => random.below(256));
       const text = encodeBase32(bytes);
       expect(text).toMatch(/^[A-Z2-7]{16}$/);
-      expect(decodeBase32(text)).toEqual(bytes);
     }
   });
 
   test('encodes all-zero and all-one bytes', () => {
     expect(encodeBase32(new Uint8Array(10))).toBe('AAAAAAAAAAAAAAAA');
     expect(encodeBase32(new Uint8Array(10).fill(255))).toBe('7777777777777777');
-    expect(decodeBase32('7777777777777777')).toEqual(new Uint8Array(10).fill(255));
   });
 });
 

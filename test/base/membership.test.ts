@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { sameMembership } from '../../sim/checkers/same-membership.ts';
 import {
   AssertionError,
   emptyMembership,
@@ -10,7 +11,6 @@ import {
   type Membership,
   type NodeId,
   nodeId,
-  sameMembership,
   soleMembership,
   toFinalMembership,
 } from '../../src/base/index.ts';

@@ -13,7 +13,6 @@ import {
   nameServiceFile,
   nodeDirectoryPath,
   nodeFile,
-  nodeFileNames,
   nodesDirectory,
   slotPath,
   slotsDirectory,
@@ -32,6 +31,18 @@ import { readFields } from '../../src/web/on-demand/protobuf.ts';
 import { parseLocation, toUrl } from '../../src/web/paths.ts';
 import { selectBanner } from '../../src/web/warnings.ts';
 import { explainPath } from '../../src/web/words.ts';
+
+/** The files that a node publishes in /ctl/node/ID. */
+const nodeFileNames = [
+  'addr',
+  'applied',
+  'disk-quota',
+  'hostname',
+  'quota',
+  'state',
+  'version',
+  'writable',
+];
 
 test('shows bytes as text only if they are printable UTF-8', () => {
   const bytes = (text: string) => new TextEncoder().encode(text);

@@ -41,14 +41,19 @@ function runNpm(args) {
   return run(process.execPath, [process.env.npm_execpath ?? bundled, ...args], createNpmEnv());
 }
 
-/** Runs `npm ci` if node_modules is missing or older than package-lock.json. */
-export async function ensureInstalled() {
+/** Exits on an older Node, which may be unable to load the source. */
+export function requireCurrentNode() {
   const { engines } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
   const majorMin = Number(/\d+/.exec(engines.node));
   if (Number.parseInt(process.versions.node, 10) < majorMin) {
     console.error(`doozer needs Node ${majorMin} or later; this is ${process.version}`);
     process.exit(1);
   }
+}
+
+/** Runs `npm ci` if node_modules is missing or older than package-lock.json. */
+export async function ensureInstalled() {
+  requireCurrentNode();
   const lock = join(top, 'package-lock.json');
   const installed = join(top, 'node_modules', '.package-lock.json');
   if (

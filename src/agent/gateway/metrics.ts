@@ -39,9 +39,3 @@ export function createRegistry(metrics: readonly Metric[]): Registry {
   }
   return registry;
 }
-
-/** Formats a metric as a row of docs/reference/metrics.md. */
-export function formatMetricRow({ help, kind, labels = [], name }: Metric): string {
-  const shown = labels.map((label) => `\`${label}\``).join(', ');
-  return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');
-}

@@ -39,10 +39,4 @@ export {
   type Pace,
 } from './member-liveness.ts';
 export type { NodeCapability, Obstacle } from './node-evaluation.ts';
-export {
-  evaluateNode,
-  findObstacles,
-  firstObstacle,
-  formatObstacle,
-  obstacleNames,
-} from './node-evaluation.ts';
+export { evaluateNode, findObstacles, firstObstacle, formatObstacle } from './node-evaluation.ts';

@@ -66,7 +66,7 @@ const freeQuota = ({ deleteData }: Advice): string =>
 const staleSeconds = limits.memberUnresponsiveMs / 1000;
 
 /** Causes come before their symptoms, because probes report only the first condition that holds. */
-const conditions: readonly ObstacleRule[] = [
+export const conditions: readonly ObstacleRule[] = [
   {
     name: 'stopped',
     blocks: 'all',
@@ -234,9 +234,6 @@ export const findObstacles = (alarms: readonly Alarm[]): readonly Obstacle[] =>
   conditions.flatMap(({ name, blocks }) =>
     alarms.filter((alarm) => alarm.name === name).map((alarm) => ({ ...alarm, blocks })),
   );
-
-/** The names of all obstacles, in the order of `evaluateNode`. */
-export const obstacleNames: readonly string[] = conditions.map(({ name }) => name);
 
 /** The questions that callers ask about a node, each with the obstacles that make the answer no. */
 const needs = {

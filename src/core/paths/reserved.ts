@@ -1,4 +1,4 @@
-import { type NodeId, parseNodeId } from '../../base/index.ts';
+import type { NodeId } from '../../base/index.ts';
 import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path.ts';
 
 /*
@@ -64,18 +64,6 @@ export const keySpaceFile = (space: string): Path => joinPath(keysDirectory, spa
 /** The file in /ctl/node/ID with which the first voter of an epoch waits for the other seeds. */
 export const awaitsSeedsName = 'awaits-seeds';
 
-/** The files that a node publishes in /ctl/node/ID. */
-export const nodeFileNames = [
-  'addr',
-  'applied',
-  'disk-quota',
-  'hostname',
-  'quota',
-  'state',
-  'version',
-  'writable',
-] as const;
-
 /** Returns true for a file directly in /ctl/cal. */
 export const isSlot = (file: Path): boolean => parentPath(file) === slotsDirectory;
 /** Returns true for /ctl/cal and its descendants, where writes are validated. */
@@ -89,10 +77,6 @@ export const replicaFile = (id: NodeId): Path => joinPath(replicasDirectory, id)
 export const nodeDirectoryPath = (id: NodeId): Path => joinPath(nodesDirectory, id);
 /** `name` must be a single path segment, such as `addr`. */
 export const nodeFile = (id: NodeId, name: string): Path => path(`${nodesDirectory}/${id}/${name}`);
-/** Returns the ID in /ctl/node/ID, or `null` for any other path. */
-export const parseNodeDirectory = (directory: Path): NodeId | null =>
-  parentPath(directory) === nodesDirectory ? parseNodeId(baseName(directory)) : null;
-
 /** Returns the directory where the members of `cluster` announce their addresses. */
 export const nameServiceClusterPath = (cluster: string): Path =>
   path(`${nameServiceDirectory}/${cluster}`);

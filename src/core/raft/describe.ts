@@ -1,9 +1,9 @@
-// Formats Raft state and messages as text. Scenarios, logs and the simulator share this format.
+// Formats Raft state as text, for logs and scenarios.
 import type { Membership, NodeId } from '../../base/index.ts';
 import { decodeUtf8 } from '../../base/index.ts';
 import type { RaftState } from './state.ts';
 import { effectiveMembership, getLeader } from './state.ts';
-import type { Entry, FollowerProgress, Message, Position, VoteAnswer } from './types.ts';
+import type { Entry, FollowerProgress, Position } from './types.ts';
 
 export const describePosition = ({ index, term }: Position): string => `${index}@${term}`;
 
@@ -33,48 +33,6 @@ const shownBytesMax = 16;
 function describeBytes(bytes: Uint8Array): string {
   if (bytes.length > shownBytesMax) return `${bytes.length} bytes`;
   return JSON.stringify(decodeUtf8(bytes));
-}
-
-export function describeMessage(m: Message): string {
-  const head = `${m.kind} term=${m.term}`;
-  switch (m.kind) {
-    case 'preVoteRequest':
-      return `${head} last=${describePosition(m.last)}`;
-    case 'voteRequest':
-      return `${head} last=${describePosition(m.last)}${m.transfer ? ' transfer' : ''}`;
-    case 'preVoteReply':
-    case 'voteReply':
-      return `${head} ${describeVoteAnswer(m)}`;
-    case 'appendRequest': {
-      const entries = m.entries.map(describeEntry).join(', ');
-      return `${head} previous=${describePosition(m.previous)} commit=${m.commit} [${entries}]`;
-    }
-    case 'appendReply':
-      return `${head} matched=${m.matched}`;
-    case 'appendRefusal':
-      return `${head} previous=${m.previous} hint=${describePosition(m.hint)}`;
-    case 'heartbeat':
-      return `${head} commit=${m.commit} round=${m.round}`;
-    case 'heartbeatReply':
-      return `${head} round=${m.round}`;
-    case 'readRequest':
-      return `${head} n=${m.n}`;
-    case 'readReply':
-      return `${head} n=${m.n} index=${m.index ?? 'none'}`;
-    case 'snapshot':
-      return `${head} at=${describePosition(m.meta)}`;
-    case 'timeoutNow':
-      return `${head} last=${describePosition(m.last)}`;
-    case 'lookFor':
-      return `${head} memberIndex=${m.memberIndex}`;
-    case 'removed':
-      return `${head} at=${describePosition(m.membershipAt)}`;
-  }
-}
-
-function describeVoteAnswer({ granted, doubt }: VoteAnswer): string {
-  if (!granted) return 'refused';
-  return doubt === null ? 'granted' : `granted in doubt of ${describePosition(doubt)}`;
 }
 
 /** Formats the state as one line, plus one line per follower if this node is the leader. */

@@ -61,7 +61,6 @@ export { scanEtcdDecision } from './etcd/plan.ts';
 export {
   checkEtcdRevision,
   countRetainedEtcdKeys,
-  etcdChangesAt,
   findRanks as findEtcdRanks,
   isEtcdKeySpan,
   readEtcdKey,

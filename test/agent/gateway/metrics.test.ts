@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { DnsServer } from '../../../src/agent/gateway/dns.ts';
-import { createRegistry, formatMetricRow } from '../../../src/agent/gateway/metrics.ts';
+import { createRegistry } from '../../../src/agent/gateway/metrics.ts';
 import { gatewayMetrics } from '../../../src/agent/gateway/start.ts';
 import { strictErrors } from '../../support/internal-errors.ts';
 import { lineLogger } from '../../support/line-logger.ts';
+import { formatMetricRow } from '../../support/metric-rows.ts';
 import { createTable } from './support/tables.ts';
 
 test("docs/reference/metrics.md lists exactly the gateway's metrics", async () => {

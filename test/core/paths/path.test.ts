@@ -16,7 +16,6 @@ import {
   nodeDirectoryPath,
   nodeFile,
   parentPath,
-  parseNodeDirectory,
   parsePath,
   path,
   slotName,
@@ -155,12 +154,6 @@ describe('the layout of /ctl', () => {
     expect(nameServiceFile('local', id)).toBe('/ctl/ns/local/ABCDEFGHIJKLMN27');
     expect(bootFile('local')).toBe('/ctl/boot/local');
     expect(() => slotPath('a b')).toThrow();
-  });
-
-  test('extracts the node id from a node directory', () => {
-    expect(parseNodeDirectory(nodeDirectoryPath(id))).toBe(id);
-    expect(parseNodeDirectory(path('/ctl/node/x'))).toBe(null);
-    expect(parseNodeDirectory(path(`/ctl/${id}`))).toBe(null);
   });
 
   test('a slot is a file directly in /ctl/cal', () => {

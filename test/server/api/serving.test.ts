@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { obstacleNames } from '../../../src/core/health/index.ts';
+import { conditions } from '../../../src/core/health/node-evaluation.ts';
 import type { Command } from '../../../src/core/tree/index.ts';
 import { summariseCluster } from '../../../src/operations/status/cluster-status.ts';
 import type { Node, NodeStatus } from '../../../src/server/node/index.ts';
@@ -111,7 +111,9 @@ const states: readonly State[] = [
 ];
 
 test('the table covers every obstacle', () => {
-  expect([...new Set(states.flatMap(({ name }) => name ?? []))]).toEqual(obstacleNames);
+  expect([...new Set(states.flatMap(({ name }) => name ?? []))]).toEqual(
+    conditions.map(({ name }) => name),
+  );
 });
 
 test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state })))(

@@ -48,8 +48,7 @@ export class Output<Value> {
 }
 
 function cache<Item>(items: Map<Part, Item>, place: Part, create: () => Item): Item {
-  const item = items.getOrInsertComputed(place, create);
-  return item;
+  return items.getOrInsertComputed(place, create);
 }
 
 const isObject = (value: unknown): value is Record<string, unknown> =>

@@ -1,7 +1,7 @@
 // Range reads. They use only immutable structures, so later writes and compactions do not affect them.
 import { unreachable } from '../../../base/index.ts';
 import type { Scan } from '../scans.ts';
-import type { EtcdChange, EtcdKeys } from './history.ts';
+import type { EtcdKeys } from './history.ts';
 import { KeyTree } from './key-tree.ts';
 import { EtcdKeyValue } from './key-value.ts';
 import type { EtcdRangeResult } from './result-types.ts';
@@ -34,10 +34,6 @@ export function checkEtcdRevision(
 /** Returns the position in the history after a revision that `checkEtcdRevision` accepts. */
 export const positionAfter = ({ history }: EtcdState, revision: number): number =>
   revision <= 0 ? history.endPosition : history.findPosition(revision + 1);
-
-/** Returns the changes of one revision, which must not be below `compactRevision`. */
-export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdChange[] =>
-  history.slice(history.findPosition(revision), history.findPosition(revision + 1));
 
 /**
  * Reads a single key without a scan. Returns `null` for any other range, for one with options that

@@ -126,7 +126,7 @@ const secondsOrNone = (ms: number | null): number | null => (ms === null ? null 
 const roles = ['follower', 'preCandidate', 'candidate', 'leader'] as const;
 
 // biome-ignore format: the table is easier to read with one metric per row.
-const gauges: readonly Metric[] = [
+export const gauges: readonly Metric[] = [
   { name: 'doozer_info', help: 'Always 1; the labels identify the node', labels: ['cluster', 'node', 'version'],
     read: ({ status, deps }) => [[{ cluster: status.clusterName, node: status.id, version: deps.server.version }, 1]] },
   { name: 'doozer_uptime_seconds', help: 'Time since the process started',
@@ -203,7 +203,7 @@ const gauges: readonly Metric[] = [
 ];
 
 // biome-ignore format: the table is easier to read with one metric per row.
-const counters: readonly Metric[] = [
+export const counters: readonly Metric[] = [
   { name: 'doozer_elections_total', help: 'Elections started by this node', read: ({ counts }) => counts.electionCount },
   { name: 'doozer_leader_changes_total', help: 'Leader changes seen by this node', read: ({ counts }) => counts.leaderChangeCount },
   { name: 'doozer_proposals_total', help: 'Commands submitted by this node and its clients', read: ({ counts }) => counts.proposalCount },
@@ -230,7 +230,7 @@ const counters: readonly Metric[] = [
   { name: 'doozer_peer_bytes_total', help: 'Bytes of peer frames sent and received', labels: ['way'], read: ({ deps }) => peerBytes(deps) },
 ];
 
-const histograms: readonly MetricDefinition<Scrape, HistogramView>[] = [
+export const histograms: readonly MetricDefinition<Scrape, HistogramView>[] = [
   {
     name: 'doozer_commit_seconds',
     help: 'Time from receiving a client command to applying it on this node',
@@ -313,16 +313,4 @@ function peerBytes({ getPeerLinkStats }: MetricsDeps): LabelledValues {
     [{ way: 'sent' }, stats.bytesSent],
     [{ way: 'received' }, stats.bytesReceived],
   ];
-}
-
-/** The table rows of docs/reference/metrics.md, one per doozer metric. */
-export const metricRows: readonly string[] = [
-  ...gauges.map((metric) => formatRow(metric, 'gauge')),
-  ...counters.map((metric) => formatRow(metric, 'counter')),
-  ...histograms.map((metric) => formatRow(metric, 'histogram')),
-];
-
-function formatRow({ name, help, labels = [] }: Omit<Metric, 'read'>, kind: string): string {
-  const shown = labels.map((label) => `\`${label}\``).join(', ');
-  return `| \`${name}\` | ${kind} | ${shown} | ${help} |`.replaceAll(' |  | ', ' | | ');
 }

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { createRegistry, formatMetricRow } from '../../../../src/agent/gateway/metrics.ts';
+import { createRegistry } from '../../../../src/agent/gateway/metrics.ts';
 import { proxyMetrics } from '../../../../src/agent/gateway/proxy/metrics.ts';
+import { formatMetricRow } from '../../../support/metric-rows.ts';
 import { eventually } from '../../../support/until.ts';
 import { instance, sendRequest, startProxy } from './support/proxied.ts';
 

@@ -4,7 +4,6 @@ import { bootNumber, logIndex, term as termOf } from '../../../../src/base/index
 import {
   describeEntry,
   describeMembership,
-  describeMessage,
   describePosition,
 } from '../../../../src/core/raft/describe.ts';
 import type {
@@ -26,6 +25,7 @@ import {
   id,
   TestCluster,
 } from './cluster.ts';
+import { describeMessage } from './describe-message.ts';
 
 class RaftScenario {
   readonly #lines: string[] = [];

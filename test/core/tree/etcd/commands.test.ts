@@ -10,11 +10,11 @@ import {
   decodeReply,
   type EtcdCompare,
   encodeReply,
-  etcdChangesAt,
   formatStateDigest,
   scanEtcdRange,
   scanEtcdResults,
 } from '../../../../src/core/tree/index.ts';
+import { etcdChangesAt } from '../../../support/etcd-changes.ts';
 import { finish } from '../../../support/scan.ts';
 import { Driver } from '../driver.ts';
 import { del, EtcdDriver, plainKv, put, range, txn } from './support.ts';

@@ -12,7 +12,6 @@ import {
   type EtcdState,
   type EtcdTxn,
   encodeSnapshot,
-  etcdChangesAt,
   etcdVersion,
   findEtcdLease,
   getEtcdRequestLimits,
@@ -22,6 +21,7 @@ import {
   scanEtcdResults,
   type TreeState,
 } from '../../../../src/core/tree/index.ts';
+import { etcdChangesAt } from '../../../support/etcd-changes.ts';
 import { scale } from '../../../support/scale.ts';
 import { finish } from '../../../support/scan.ts';
 import { Model } from './model.ts';

@@ -7,7 +7,8 @@ import { expect, test } from 'vitest';
 import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
-import { metricRows } from '../../../../src/server/api/listeners/metrics.ts';
+import { counters, gauges, histograms } from '../../../../src/server/api/listeners/metrics.ts';
+import { formatMetricRow } from '../../../support/metric-rows.ts';
 import { hasPrograms } from '../../../support/programs.ts';
 import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
@@ -161,7 +162,12 @@ test('docs/reference/metrics.md lists exactly the exported metrics, with their h
   const rows = read('docs/reference/metrics.md')
     .split('\n')
     .filter((line) => /^\| `doozer_(?!gateway_|proxy_)/.test(line));
-  expect(rows).toEqual(metricRows);
+  const metricsByKind = { gauge: gauges, counter: counters, histogram: histograms };
+  expect(rows).toEqual(
+    Object.entries(metricsByKind).flatMap(([kind, metrics]) =>
+      metrics.map((metric) => formatMetricRow({ ...metric, kind })),
+    ),
+  );
   expect(rows.map((row) => row.split('`')[1])).toEqual(own);
 });
 

@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createPrng, limits } from '../../../../../src/base/index.ts';
-import { etcdChangesAt } from '../../../../../src/core/tree/index.ts';
 import type {
   Init,
   WatchCreateRequest,
   WatchEvent,
   WatchResponse,
 } from '../../../../../src/protocol/etcd/index.ts';
+import { etcdChangesAt } from '../../../../support/etcd-changes.ts';
 import { scale } from '../../../../support/scale.ts';
 import { FakeEtcd } from '../fake-server.ts';
 
