@@ -27,9 +27,9 @@ const recipes = [
   {
     heading: 'Fastify',
     name: 'fastify',
-    dev: 'tsx watch src/server.ts',
-    build: 'tsc',
-    start: 'node dist/server.js',
+    dev: 'node --watch src/server.ts',
+    build: 'tsc --noEmit --allowImportingTsExtensions',
+    start: 'node src/server.ts',
   },
   {
     heading: 'NestJS',
