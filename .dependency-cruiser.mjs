@@ -62,7 +62,8 @@ const commonRules = [
   rule(
     'drills-and-tools-through-index',
     'The simulator, the drills and the tools must import a module of src/ through its index.ts.',
-    { path: '^(sim|firedrills|tools)/' },
+    // The tree's invariants concern its private structures.
+    { path: '^(sim|firedrills|tools)/', pathNot: '^sim/checkers/tree/.*invariants\\.ts$' },
     { path: '^src/', pathNot: indexes },
   ),
   rule(

@@ -3,8 +3,6 @@ import {
   apply,
   type Change,
   type CommandEnvelope,
-  checkTree,
-  describeReply,
   type Event,
   emptyTree,
   noAuthorship,
@@ -19,6 +17,8 @@ import { findFirstDifference, matchesPartially } from './matches-partially.ts';
 import type { ExpectedOutcome, ReferenceModel } from './naive/model.ts';
 import { formatPosition, type SeenEntry } from './seen-entries.ts';
 import { formatValue } from './text.ts';
+import { describeReply } from './tree/describe.ts';
+import { checkTree } from './tree/invariants.ts';
 import type { WriteChecker } from './writes.ts';
 
 /** The rule to report when a command of each kind misbehaves. */

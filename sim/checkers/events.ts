@@ -1,7 +1,8 @@
 import { sameBytes } from '../../src/base/index.ts';
-import { describeEvent, type Event } from '../../src/core/tree/index.ts';
+import type { Event } from '../../src/core/tree/index.ts';
 import { Violation } from '../witness.ts';
 import type { NodeModel } from './node-log.ts';
+import { describeEvent } from './tree/describe.ts';
 
 /**
  * The global event history. Checks that revisions and events correspond one to one on every node,

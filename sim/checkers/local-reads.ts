@@ -1,11 +1,12 @@
 import type { NodeId } from '../../src/base/index.ts';
 import { nodesDirectory, rootPath } from '../../src/core/paths/index.ts';
-import { describeEvent, type Event, type TreeState } from '../../src/core/tree/index.ts';
+import type { Event, TreeState } from '../../src/core/tree/index.ts';
 import type { NodeHandle } from '../../src/server/node/index.ts';
 import { Violation } from '../witness.ts';
 import type { Counts } from './counts.ts';
 import type { EventTable } from './events.ts';
 import type { NodeModel } from './node-log.ts';
+import { describeEvent } from './tree/describe.ts';
 
 /** The number of missing events that one check examines at each end of their range. */
 const eventsMax = 16;

@@ -1,12 +1,6 @@
 import { decodeUtf8, type ErrorCode, fileLeaseWindow, noSession } from '../../src/base/index.ts';
 import { errorFile, type Path, rosterFile } from '../../src/core/paths/index.ts';
-import {
-  type Author,
-  type Command,
-  describeReply,
-  operatorName,
-  type Reply,
-} from '../../src/core/tree/index.ts';
+import { type Author, type Command, operatorName, type Reply } from '../../src/core/tree/index.ts';
 import type { ClientHistory, ClientRequest, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { replyToResponse } from '../workloads/commands.ts';
@@ -15,6 +9,7 @@ import { matchesPartially } from './matches-partially.ts';
 import { errorTexts, findWriteError } from './naive/commands.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import { formatOperation } from './text.ts';
+import { describeReply } from './tree/describe.ts';
 
 /** An executed command. It produced the revisions `revisionBefore + 1` to `revisionAfter`. */
 export type ExecutedCommand = {

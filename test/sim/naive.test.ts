@@ -6,6 +6,7 @@ import { matchesPartially } from '../../sim/checkers/matches-partially.ts';
 import { ReferenceModel } from '../../sim/checkers/naive/model.ts';
 import { listQuotas } from '../../sim/checkers/naive/quotas.ts';
 import type { NaiveTree } from '../../sim/checkers/naive/tree.ts';
+import { describeReply } from '../../sim/checkers/tree/describe.ts';
 import {
   bootNumber,
   clusterTime,
@@ -24,7 +25,6 @@ import {
   type CommandEnvelope,
   type Compare,
   children,
-  describeReply,
   emptyTree,
   fileAt,
   formatQuotaLimits,

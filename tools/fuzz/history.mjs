@@ -1,5 +1,7 @@
 // A short, valid Raft log whose commands create every kind of state, and the trees that result from
 // applying it.
+
+import { checkTree } from '../../sim/checkers/tree/invariants.ts';
 import { ensureEqual } from './check.mjs';
 import { load } from './load.mjs';
 import { concat, encodeText } from './mutate.mjs';
@@ -185,7 +187,7 @@ export function decodeSnapshot(chunks) {
 
 /** Checks the invariants of a tree, and that a node could restart from its snapshot. */
 export function checkState(state) {
-  tree.checkTree(state);
+  checkTree(state);
   const restored = decodeSnapshot([snapshotOf(state)]);
   ensureEqual(
     tree.formatStateDigest(restored),

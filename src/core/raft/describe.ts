@@ -1,9 +1,8 @@
 // Formats Raft state as text, for logs and scenarios.
 import type { Membership, NodeId } from '../../base/index.ts';
-import { decodeUtf8 } from '../../base/index.ts';
 import type { RaftState } from './state.ts';
 import { effectiveMembership, getLeader } from './state.ts';
-import type { Entry, FollowerProgress, Position } from './types.ts';
+import type { FollowerProgress, Position } from './types.ts';
 
 export const describePosition = ({ index, term }: Position): string => `${index}@${term}`;
 
@@ -14,18 +13,6 @@ export function describeMembership(m: Membership): string {
   if (m.learnersNext.length > 0) parts.push(`learnersNext=${m.learnersNext.join()}`);
   if (m.parked.length > 0) parts.push(`parked=${m.parked.join()}`);
   return parts.join(' ');
-}
-
-export function describeEntry(entry: Entry): string {
-  const at = describePosition(entry);
-  switch (entry.kind) {
-    case 'noop':
-      return `${at} noop`;
-    case 'command':
-      return `${at} ${describeBytes(entry.bytes)}`;
-    case 'membership':
-      return `${at} membership ${describeMembership(entry.membership)}`;
-  }
 }
 
 const shownBytesMax = 16;

@@ -3,7 +3,7 @@
 // Start at `apply`, which turns an immutable `TreeState` and a committed `Change` into the next
 // state, a reply and events. Reads use the `scan*` generators, and snapshots use `encodeSnapshot`
 // and `createSnapshotDecoder`. The module is deterministic and does no I/O. It maintains invariants
-// T1 to T5, T7, T8, T11, S1, S2, K1 and K5; see `checkTree`.
+// T1 to T5, T7, T8, T11, S1, S2, K1 and K5; see the simulator's `checkTree`.
 //
 // The `detail` and `errorFileText` of every refusal, and all text written to files, are frozen.
 // They are part of the state digest, so rewording them would make nodes of different releases
@@ -38,7 +38,6 @@ export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } 
 export { needsExpiringFiles } from './commands/expiry.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
-export { describeEvent, describeReply } from './describe.ts';
 export {
   getEpochStart,
   isFromEarlierEpoch,
@@ -97,7 +96,6 @@ export {
   isEtcdFile,
   unknownEtcdValue,
 } from './etcd/version.ts';
-export { checkTree, checkTreeStep } from './invariants.ts';
 export {
   extractKeySpaces,
   type KeySpace,

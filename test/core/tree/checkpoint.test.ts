@@ -1,8 +1,8 @@
 // The `checkpoint` command, which records deadlines of leases.
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import { leaseId, term } from '../../../src/base/index.ts';
 import {
-  checkTree,
   createSnapshotDecoder,
   encodeSnapshot,
   formatStateDigest,

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import {
   ancestorPaths,
   baseName,
@@ -7,7 +8,7 @@ import {
   parentPath,
   path,
 } from '../../../src/core/paths/index.ts';
-import { checkTree, createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
+import { createSnapshotDecoder, encodeSnapshot } from '../../../src/core/tree/index.ts';
 import {
   shallowDepthMax,
   shallowPathBytesMax,

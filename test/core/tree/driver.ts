@@ -1,3 +1,4 @@
+import { checkTree, checkTreeStep } from '../../../sim/checkers/tree/invariants.ts';
 import {
   clusterId,
   clusterTime,
@@ -18,8 +19,6 @@ import {
   apply,
   type Change,
   type Command,
-  checkTree,
-  checkTreeStep,
   defaultTreeLimits,
   emptyTree,
   newestVersion,

@@ -1,12 +1,8 @@
 // The `enqueue` command, which grants a lease and creates a queue entry on it.
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import { utf8 } from '../../../src/base/index.ts';
-import {
-  checkTree,
-  decodeReply,
-  encodeReply,
-  formatStateDigest,
-} from '../../../src/core/tree/index.ts';
+import { decodeReply, encodeReply, formatStateDigest } from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
 function createTree(behaviourVersion = 4) {

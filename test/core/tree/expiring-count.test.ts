@@ -1,11 +1,8 @@
 // The `count` command with a length, which creates a missing counter on a new lease.
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import { utf8 } from '../../../src/base/index.ts';
-import {
-  checkTree,
-  expiringCountVersion,
-  formatStateDigest,
-} from '../../../src/core/tree/index.ts';
+import { expiringCountVersion, formatStateDigest } from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
 function createTree(behaviourVersion = expiringCountVersion) {

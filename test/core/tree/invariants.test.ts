@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { checkTree, checkTreeStep } from '../../../sim/checkers/tree/invariants.ts';
 import { leaseId, must, noBytes, revision, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
-import { checkTree, checkTreeStep, FileMap, type TreeState } from '../../../src/core/tree/index.ts';
+import { FileMap, type TreeState } from '../../../src/core/tree/index.ts';
 import { DigestSum, zeroDigest } from '../../../src/core/tree/snapshot/digest.ts';
 import { Driver, idOf } from './driver.ts';
 

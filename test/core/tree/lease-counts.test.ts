@@ -1,9 +1,9 @@
 // @slow
 import { describe, expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import { fileLeaseWindow, leaseId, noBytes } from '../../../src/base/index.ts';
 import {
   type Command,
-  checkTree,
   createSnapshotDecoder,
   encodeSnapshot,
   formatStateDigest,

@@ -1,10 +1,9 @@
+import { describeEvent, describeReply } from '../../../sim/checkers/tree/describe.ts';
 import { decodeUtf8, must } from '../../../src/base/index.ts';
 import { compileGlob, path } from '../../../src/core/paths/index.ts';
 import {
   type ApplyResult,
   CursorCache,
-  describeEvent,
-  describeReply,
   fileAt,
   stat,
   type View,

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import {
   ClusterError,
   clusterTime,
@@ -13,7 +14,6 @@ import {
 import { path } from '../../../src/core/paths/index.ts';
 import {
   authorsVersion,
-  checkTree,
   createSnapshotDecoder,
   encodeSnapshot,
   type File,

@@ -1,12 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { checkTree } from '../../../sim/checkers/tree/invariants.ts';
 import { must } from '../../../src/base/index.ts';
 import { parsePath } from '../../../src/core/paths/index.ts';
-import {
-  checkTree,
-  createSnapshotDecoder,
-  type Event,
-  encodeSnapshot,
-} from '../../../src/core/tree/index.ts';
+import { createSnapshotDecoder, type Event, encodeSnapshot } from '../../../src/core/tree/index.ts';
 import { History, type HistoryOptions } from '../../../src/core/watch/index.ts';
 import { bulkDeletesMin } from '../../../src/core/watch/past-events.ts';
 import { plainEvent } from '../../support/plain.ts';

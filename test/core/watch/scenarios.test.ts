@@ -1,6 +1,7 @@
+import { describeEvent } from '../../../sim/checkers/tree/describe.ts';
 import { must } from '../../../src/base/index.ts';
 import { compileGlob, path } from '../../../src/core/paths/index.ts';
-import { type ApplyResult, describeEvent, fileAt } from '../../../src/core/tree/index.ts';
+import { type ApplyResult, fileAt } from '../../../src/core/tree/index.ts';
 import { History, WatchHub } from '../../../src/core/watch/index.ts';
 import { type Directive, describeScenarios } from '../../support/datadriven.ts';
 import { Driver } from '../tree/driver.ts';

@@ -1,5 +1,18 @@
-import { describeEntry, describePosition } from '../../../../src/core/raft/describe.ts';
-import type { Message, VoteAnswer } from '../../../../src/core/raft/types.ts';
+import { decodeUtf8 } from '../../../../src/base/index.ts';
+import { describeMembership, describePosition } from '../../../../src/core/raft/describe.ts';
+import type { Entry, Message, VoteAnswer } from '../../../../src/core/raft/types.ts';
+
+export function describeEntry(entry: Entry): string {
+  const at = describePosition(entry);
+  switch (entry.kind) {
+    case 'noop':
+      return `${at} noop`;
+    case 'command':
+      return `${at} ${describeBytes(entry.bytes)}`;
+    case 'membership':
+      return `${at} membership ${describeMembership(entry.membership)}`;
+  }
+}
 
 function describeVoteAnswer({ granted, doubt }: VoteAnswer): string {
   if (!granted) return 'refused';

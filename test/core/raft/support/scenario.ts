@@ -1,11 +1,7 @@
 // The directives of the Raft scenario files, and their output format.
 
 import { bootNumber, logIndex, term as termOf } from '../../../../src/base/index.ts';
-import {
-  describeEntry,
-  describeMembership,
-  describePosition,
-} from '../../../../src/core/raft/describe.ts';
+import { describeMembership, describePosition } from '../../../../src/core/raft/describe.ts';
 import type {
   Entry,
   MembershipChange,
@@ -25,7 +21,7 @@ import {
   id,
   TestCluster,
 } from './cluster.ts';
-import { describeMessage } from './describe-message.ts';
+import { describeEntry, describeMessage } from './describe-message.ts';
 
 class RaftScenario {
   readonly #lines: string[] = [];

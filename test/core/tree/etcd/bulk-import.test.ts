@@ -1,5 +1,6 @@
 // @slow
 import { expect, it } from 'vitest';
+import { checkTree } from '../../../../sim/checkers/tree/invariants.ts';
 import { createPrng, limits } from '../../../../src/base/index.ts';
 import {
   EtcdBulkImport,
@@ -10,7 +11,6 @@ import {
   stateUsage,
   type TreeState,
 } from '../../../../src/core/tree/index.ts';
-import { checkTree } from '../../../../src/core/tree/invariants.ts';
 import { del, EtcdDriver, put, txn } from './support.ts';
 
 const firstSeed = Number(process.env['RANDOM_SEED'] ?? 1);

@@ -2,10 +2,10 @@
 // The index also serves the files under /etcd. These tests compare them with a sorted list.
 import { deepStrictEqual } from 'node:assert';
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../../sim/checkers/tree/invariants.ts';
 import { createPrng } from '../../../../src/base/index.ts';
 import { comparePaths, endOfSubtree, etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import {
-  checkTree,
   createSnapshotDecoder,
   encodeSnapshot,
   formatStateDigest,

@@ -1,11 +1,11 @@
 import { deepStrictEqual } from 'node:assert';
 import { expect, it } from 'vitest';
+import { checkTree } from '../../../../sim/checkers/tree/invariants.ts';
 import { createPrng, decodeUtf8, noLease, term, utf8 } from '../../../../src/base/index.ts';
 import { etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import {
   checkEtcdRevision,
   checkEtcdTxn,
-  checkTree,
   createSnapshotDecoder,
   type EtcdCompare,
   type EtcdOperation,

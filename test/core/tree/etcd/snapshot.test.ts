@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../../sim/checkers/tree/invariants.ts';
 import { concatBytes, createPrng } from '../../../../src/base/index.ts';
 import { etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import { EtcdHistory } from '../../../../src/core/tree/etcd/history.ts';
 import { withChange, withKey, withLease } from '../../../../src/core/tree/etcd/state.ts';
 import {
-  checkTree,
   commandGrowth,
   createSnapshotDecoder,
   encodeSnapshot,

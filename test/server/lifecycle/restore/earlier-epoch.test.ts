@@ -1,11 +1,7 @@
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../../sim/checkers/tree/invariants.ts';
 import { clusterId, getLeftMs, soleMembership } from '../../../../src/base/index.ts';
-import {
-  checkTree,
-  fileAt,
-  isFromEarlierEpoch,
-  leaseKey,
-} from '../../../../src/core/tree/index.ts';
+import { fileAt, isFromEarlierEpoch, leaseKey } from '../../../../src/core/tree/index.ts';
 import { nextEpoch } from '../../../../src/server/lifecycle/index.ts';
 import { Driver } from '../../../core/tree/driver.ts';
 import { idOf, pathOf } from '../../../support/cluster.ts';

@@ -2,6 +2,7 @@
 // in the old epoch or the new one.
 
 import { expect, test } from 'vitest';
+import { checkTree } from '../../../../sim/checkers/tree/invariants.ts';
 import {
   clusterId,
   clusterTime,
@@ -19,7 +20,6 @@ import type { EntryPayload } from '../../../../src/core/raft/index.ts';
 import {
   apply,
   type Command,
-  checkTree,
   defaultTreeLimits,
   fileAt,
   sessionsVersion,

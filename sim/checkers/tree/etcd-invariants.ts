@@ -1,10 +1,16 @@
-import { assert, noLease } from '../../../base/index.ts';
-import { etcdDirectory, isInEtcd } from '../../paths/index.ts';
-import { leaseKey } from '../lease.ts';
-import { sameDigest } from '../snapshot/digest.ts';
-import type { TreeState } from '../state.ts';
-import { runAllSteps, toSteps } from '../steps.ts';
-import { createEtcdState, type EtcdState, etcdLeaseId, withKey, withLease } from './state.ts';
+import { assert, noLease } from '../../../src/base/index.ts';
+import { etcdDirectory, isInEtcd } from '../../../src/core/paths/index.ts';
+import {
+  createEtcdState,
+  type EtcdState,
+  etcdLeaseId,
+  withKey,
+  withLease,
+} from '../../../src/core/tree/etcd/state.ts';
+import { leaseKey } from '../../../src/core/tree/lease.ts';
+import { sameDigest } from '../../../src/core/tree/snapshot/digest.ts';
+import type { TreeState } from '../../../src/core/tree/state.ts';
+import { runAllSteps, toSteps } from '../../../src/core/tree/steps.ts';
 
 /** Asserts the invariants of the etcd index. It reads every key and change. */
 export function checkEtcd(state: TreeState, etcd: EtcdState): void {

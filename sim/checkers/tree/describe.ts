@@ -1,7 +1,7 @@
-import { decodeUtf8, unreachable } from '../../base/index.ts';
-import type { Event, OperationResult, Reply } from './types.ts';
+import { decodeUtf8, unreachable } from '../../../src/base/index.ts';
+import type { Event, OperationResult, Reply } from '../../../src/core/tree/index.ts';
 
-/** Formats an event for scenarios, logs and the simulator, for example `event set /a @3`. */
+/** Formats an event for scenarios and the simulator, for example `event set /a @3`. */
 export const describeEvent = ({ kind, path, revision }: Event): string =>
   `event ${kind} ${path} @${revision}`;
 

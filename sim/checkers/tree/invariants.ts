@@ -1,18 +1,22 @@
-import { assert, isExpiry, isMember, must, noLease, parseNodeId } from '../../base/index.ts';
-import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index.ts';
-import { checkEtcd } from './etcd/invariants.ts';
-import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
-import { LeaseCounts, leasePoolFor } from './lease-counts.ts';
-import { countFiles } from './quotas/apply.ts';
-import { parseQuotaLimits, toQuotaFile } from './quotas/files.ts';
-import { listSlots } from './slots.ts';
-import { DigestSum, sameDigest, zeroDigest } from './snapshot/digest.ts';
-import type { TreeState } from './state.ts';
-import { runAllSteps } from './steps.ts';
-import { directoryAt, directoryUsage, listNewDirectories } from './storage/directories.ts';
-import { fileLargePartBytes } from './storage/large-values.ts';
-import { bodyLength } from './storage/stored.ts';
-import { fileUsage, leaseUsage } from './usage.ts';
+import { assert, isExpiry, isMember, must, noLease, parseNodeId } from '../../../src/base/index.ts';
+import { commonPrefixLength, isBelow, type Path, rootPath } from '../../../src/core/paths/index.ts';
+import { createSavedReply, leaseDigest, leaseKey } from '../../../src/core/tree/lease.ts';
+import { LeaseCounts, leasePoolFor } from '../../../src/core/tree/lease-counts.ts';
+import { countFiles } from '../../../src/core/tree/quotas/apply.ts';
+import { parseQuotaLimits, toQuotaFile } from '../../../src/core/tree/quotas/files.ts';
+import { listSlots } from '../../../src/core/tree/slots.ts';
+import { DigestSum, sameDigest, zeroDigest } from '../../../src/core/tree/snapshot/digest.ts';
+import type { TreeState } from '../../../src/core/tree/state.ts';
+import { runAllSteps } from '../../../src/core/tree/steps.ts';
+import {
+  directoryAt,
+  directoryUsage,
+  listNewDirectories,
+} from '../../../src/core/tree/storage/directories.ts';
+import { fileLargePartBytes } from '../../../src/core/tree/storage/large-values.ts';
+import { bodyLength } from '../../../src/core/tree/storage/stored.ts';
+import { fileUsage, leaseUsage } from '../../../src/core/tree/usage.ts';
+import { checkEtcd } from './etcd-invariants.ts';
 
 /**
  * Asserts all invariants of a state. It reads the whole tree, so it is meant for tests and the
