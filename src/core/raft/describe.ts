@@ -15,13 +15,6 @@ export function describeMembership(m: Membership): string {
   return parts.join(' ');
 }
 
-const shownBytesMax = 16;
-
-function describeBytes(bytes: Uint8Array): string {
-  if (bytes.length > shownBytesMax) return `${bytes.length} bytes`;
-  return JSON.stringify(decodeUtf8(bytes));
-}
-
 /** Formats the state as one line, plus one line per follower if this node is the leader. */
 export function describeState(raft: RaftState): string {
   const { at, membership } = effectiveMembership(raft);

@@ -2,6 +2,13 @@ import { decodeUtf8 } from '../../../../src/base/index.ts';
 import { describeMembership, describePosition } from '../../../../src/core/raft/describe.ts';
 import type { Entry, Message, VoteAnswer } from '../../../../src/core/raft/types.ts';
 
+const shownBytesMax = 16;
+
+function describeBytes(bytes: Uint8Array): string {
+  if (bytes.length > shownBytesMax) return `${bytes.length} bytes`;
+  return JSON.stringify(decodeUtf8(bytes));
+}
+
 export function describeEntry(entry: Entry): string {
   const at = describePosition(entry);
   switch (entry.kind) {
