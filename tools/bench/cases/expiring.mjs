@@ -11,8 +11,8 @@ const valueBytes = 64;
 const daySeconds = 86_400;
 const laterWarmSeconds = 1;
 const settleMs = 3000;
-/** The time that the burst allows for writing its files, and for the nodes to settle. */
-const burstLeadMs = 25_000;
+/** The time for the other client's puts before the burst, beyond twice the time that the files take to write. */
+const burstLeadMs = 15_000;
 const burstTimeoutMs = 120_000;
 const idleMinutes = 2;
 
@@ -151,9 +151,11 @@ async function withClient(stage, measure) {
 
 async function measureBurst(stage, cluster, client) {
   const count = Math.ceil(200_000 * stage.options.filesPart);
-  const dueMs = Date.now() + burstLeadMs;
-  const toTerms = () => ({ ttlMs: dueMs - Date.now() });
-  await writeFiles(stage, cluster, { count, size: valueBytes, toTerms });
+  const write = (toTerms) => writeFiles(stage, cluster, { count, size: valueBytes, toTerms });
+  const beganMs = Date.now();
+  await write(() => ({ ttlMs: daySeconds * 1000 }));
+  const dueMs = Date.now() + 2 * (Date.now() - beganMs) + burstLeadMs;
+  await write(() => ({ ttlMs: dueMs - Date.now() }));
   const spreadMs = await readSpreadMs(client);
   const spec = { op: 'put', clients: 8, size: 100, keys: 1000, bins: 1, secs: 0, warm: 3 };
   // The files of this load have other names than those that expire.
