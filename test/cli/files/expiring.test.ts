@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { put } from '../../../src/client/connect/index.ts';
+import { accessFile } from '../../server/api/rpc/support/accounts.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
@@ -103,6 +104,22 @@ describe('a file with a TTL', () => {
       const leases = (await client().walk('/keep/**').toArray()).map(({ lease }) => lease);
       expect([line, leases]).toEqual([line, [expiry]]);
     }
+  });
+
+  it('keeps its expiry when an account moves a file that another client wrote', async () => {
+    const nodes = new TestNodes();
+    onTestFinished(() => nodes.end());
+    const { address } = await nodes.start('node', {
+      dataDirectory: null,
+      secrets: { rw: 'operator', ro: '' },
+    });
+    const operator = await nodes.clientWith({ uri: address, secret: 'operator' });
+    await operator.set('/ctl/access/app', accessFile({ write: ['/app/**'] }, 'app.one'));
+    await operator.set('/app/a', 'x', { ttl: '7d' });
+    const { lease } = await operator.get('/app/a');
+    const used = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${address}&sk=app.one` });
+    expect([await doozer(['mv', '/app/a', '/app/b'], used), used.errors]).toEqual([0, '']);
+    expect((await operator.get('/app/b')).lease).toBe(lease);
   });
 
   it('keeps its expiry in the command that edit prints after a conflict', async () => {

@@ -5,6 +5,7 @@ import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { Admin } from '../../../src/client/admin.ts';
+import { put } from '../../../src/client/connect/index.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import {
   blockingReads,
@@ -295,4 +296,26 @@ it('shows a restricted client only the changes that it may read', async () => {
     `${/run: doozer (.*)/.exec(errors)?.[1]} --yes`,
   );
   expect(output).toBe('restore /app/web/a\n  + "1"\n');
+});
+
+it('does not restore a file with a TTL from the backup', async () => {
+  const url = nodes.data('store');
+  mkdirSync(url);
+  await doozer(['backup', 'init', url], new FakeTerminal());
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
+  const node = await start({ historyRevisions: 200, eventSeconds: 0, backup });
+  await expect.poll(async () => (await node.run('backup status')).status).toBe(0);
+  await node.client.set('/a/brief', 'x', { ttl: '7d' });
+  const revision = await node.client.set('/a/permanent', 'y');
+  await node.client.deleteTree('/a');
+  for (let i = 0; i < 5; i++)
+    await node.client.transact({
+      ifTrue: Array.from({ length: 100 }, (_, n) => put(`/filler/${n}`, '')),
+    });
+  await expect
+    .poll(async () => (await node.run(`undo /a --to ${revision} --dry-run`)).errors)
+    .toContain('from the backup: 1 to restore, 0 to revert, 0 to delete, 1 skipped');
+  await node.run(`undo /a --to ${revision} --yes`);
+  expect(await node.client.list('/a').toArray()).toEqual(['permanent']);
 });
