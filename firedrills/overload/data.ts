@@ -19,7 +19,6 @@ export const etcdLeases = { holder: 1n, waiter: 2n } as const;
 /** The ids that the node assigned to the drill's data. */
 export type DataIds = {
   readonly lease: number;
-  readonly largeRevision: number;
   readonly catalogIndex: string;
 };
 
@@ -63,9 +62,9 @@ export async function writeData(client: Client, ports: Ports): Promise<DataIds> 
     await callEtcd(ports, methods.put, { key: `large/${i}`, value: largeValue });
   }
   const catalogIndex = await queryCatalog(ports);
+await client.set('/large/0', largeValue);
   return {
     lease: lease.id,
-    largeRevision: await client.set('/large/0', largeValue),
     catalogIndex,
   };
 }

@@ -1,4 +1,4 @@
-import { reportNames, type WebRequest } from '../../src/server/api/web/index.ts';
+import type { WebRequest } from '../../src/server/api/web/index.ts';
 import type { Call } from './connection.ts';
 import { type DataIds, largeValue, smallValue, times } from './data.ts';
 import { http2Get } from './grpc-client.ts';
@@ -58,16 +58,15 @@ export const webRoutes: readonly Route[] = [
   ['GET /many/?plain'],
   ['GET /$web/main.js'],
   ['GET /$ticket'],
+  ['GET /$lock-directories'],
+  ['GET /$health?address=127.0.0.1:1'],
   ['GET /$file?path=/large/{n}'],
   ['GET /$file?path=/many'],
-  ['GET /$history?path=/'],
   ['GET /$previews?mask&path=/large/{n}&path=/hot/file'],
   ['GET /$search?mask&text=x&filter=/large/*'],
   ['GET /$search?mask&text=x&filter=/many/*'],
   ['GET /$directory?path=/large'],
   ['GET /$directory?path=/many'],
-  ['GET /$programs?path=/hot/file&revision=1'],
-  ['POST /$offer?path=/written', { body: largeValue }],
   ['PUT /$api/v1/tree/written', { body: largeValue }],
 ];
 
@@ -82,12 +81,7 @@ const pageRequests: Record<Exclude<WebRequest['kind'], 'report'>, readonly objec
 const pageCall = (label: string, requests: readonly object[]): Call =>
   webSocketCall('/$live', label, [{ kind: 'hello' }, ...requests]);
 
-export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] => [
-  // These come first, while the history still has the revision.
-  httpCall('web', `GET /$change?revision=${largeRevision}`),
-  httpCall('web', `GET /$undo?path=/&revision=${largeRevision}`),
-  httpCall('web', `GET /$changes?path=/&min=${largeRevision}&max=${largeRevision}`),
-  httpCall('web', `GET /$replaced?path=/&sender=none&min=${largeRevision}&max=${largeRevision}`),
+export const listHttpCalls = ({ catalogIndex }: DataIds): Call[] => [
   ...webRoutes.map((route) => httpCall('web', ...route)),
   ...mainRoutes.map((route) => httpCall('main', ...route)),
   httpCall('main', `GET /v1/health/service/web?index=${catalogIndex}`, {
@@ -101,7 +95,6 @@ export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] 
       all.map((fields) => ({ kind, ...fields })),
     ),
   ),
-  ...reportNames.map((name) => pageCall(`report ${name}`, [{ kind: 'report', query: { name } }])),
   webSocketCall('/$events/large/', '', []),
   webSocketCall('/$events/hot/', '', []),
 ];

@@ -10,6 +10,7 @@ export type { Advice, ServerProgram } from './advice/types.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
 export { AuthThrottle, toThrottleKey, unmapIpv4Address } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
+export { toBinaryString } from './binary-string.ts';
 export { ByteCollector } from './byte-collector.ts';
 export {
   compareText,

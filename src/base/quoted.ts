@@ -1,3 +1,4 @@
+import { toBinaryString } from './binary-string.ts';
 import { utf8 } from './bytes.ts';
 import { decodeExactUtf8, escapeControls } from './text.ts';
 
@@ -39,17 +40,22 @@ export function unquote(line: string, start: number): UnquoteResult {
   let close = start + 1;
   while (close < line.length && line[close] !== '"') close += line[close] === '\\' ? 2 : 1;
   // A UTF-16 code unit takes at most three bytes.
-  const bytes = Buffer.allocUnsafe(3 * (close - start));
+  const bytes = new Uint8Array(3 * (close - start));
   let length = 0;
+  const append = (text: string): number => {
+    const encoded = utf8(text);
+    bytes.set(encoded, length);
+    return encoded.length;
+  };
   let plainFrom = start + 1;
   let at = plainFrom;
   while (at < line.length) {
     const character = line.charAt(at);
     if (character === '"') {
-      length += bytes.write(line.slice(plainFrom, at), length);
+      length += append(line.slice(plainFrom, at));
       return {
         kind: 'bytes',
-        bytes: Buffer.from(bytes.subarray(0, length)),
+        bytes: bytes.slice(0, length),
         endOffset: at + 1,
       };
     }
@@ -57,7 +63,7 @@ export function unquote(line: string, start: number): UnquoteResult {
       at += 1;
       continue;
     }
-    if (at > plainFrom) length += bytes.write(line.slice(plainFrom, at), length);
+    if (at > plainFrom) length += append(line.slice(plainFrom, at));
     const escaped = /^(?:x([0-9a-fA-F]{2})|([nrt"\\]))/.exec(line.slice(at + 1, at + 4));
     if (escaped === null) {
       const reason = 'a backslash must be followed by n, r, t, a quote, a backslash, or xNN';
@@ -86,7 +92,7 @@ export function quote(bytes: Uint8Array): string {
     if (!cache.has(character)) cache.set(character, escaped(character));
     return cache.get(character) ?? character;
   };
-  const plain = text ?? Buffer.from(bytes).toString('latin1');
+  const plain = text ?? toBinaryString(bytes);
   return `"${plain.replaceAll(/["\\]|[^ -~]/g, cached)}"`;
 }
 

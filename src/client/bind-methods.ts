@@ -20,9 +20,11 @@ export function bindMethods(handle: object, names?: readonly string[]): void {
 const methodNamesByPrototype = new WeakMap<object, readonly PropertyKey[]>();
 
 function getMethodNames(prototype: object): readonly PropertyKey[] {
-  const names = methodNamesByPrototype.getOrInsertComputed(prototype, () =>
-    listMethodNames(prototype),
-  );
+  // The web view runs this in browsers, of which many lack `getOrInsertComputed`.
+  const known = methodNamesByPrototype.get(prototype);
+  if (known !== undefined) return known;
+  const names = listMethodNames(prototype);
+  methodNamesByPrototype.set(prototype, names);
   return names;
 }
 

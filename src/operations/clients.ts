@@ -22,22 +22,11 @@ export type ClientGroup = Pick<ClientConnection, 'address' | 'protocol' | 'progr
  * group's, descending.
  */
 export function groupConnections(all: readonly ClientConnection[]): ClientGroup[] {
-  const groups = new Map<string, ClientConnection[]>();
   const countByAddress = new Map<string, number>();
-  for (const connection of all) {
-    const key = JSON.stringify([
-      connection.address,
-      connection.protocol,
-      connection.program,
-      connection.name,
-    ]);
-    const group = groups.get(key) ?? [];
-    groups.set(key, group);
-    group.push(connection);
-    countByAddress.set(connection.address, (countByAddress.get(connection.address) ?? 0) + 1);
-  }
+  for (const { address } of all)
+    countByAddress.set(address, (countByAddress.get(address) ?? 0) + 1);
   const total = ({ address }: ClientGroup): number => countByAddress.get(address) ?? 0;
-  return [...groups.values()]
+  return [...groupByClient(all).values()]
     .map(summariseGroup)
     .sort(
       (a, b) =>
@@ -65,3 +54,9 @@ function summariseGroup(all: readonly ClientConnection[]): ClientGroup {
     nodes: [...new Set(all.map(({ node }) => node))].sort(),
   };
 }
+
+/** Groups the connections of one program and account from one address. */
+export const groupByClient = <T extends ConnectionReport>(all: readonly T[]): Map<string, T[]> =>
+  Map.groupBy(all, ({ address, protocol, program, name }) =>
+    JSON.stringify([address, protocol, program, name]),
+  );

@@ -1,5 +1,5 @@
 // Requests from the page to its node, with the secret that the user signed in with.
-import { errorMessage, undoActions } from '../base/index.ts';
+import { errorMessage, toBinaryString, undoActions } from '../base/index.ts';
 
 /** Longer than the node's own request timeout, so that its explanation normally arrives first. */
 const timeoutMs = 30_000;
@@ -50,14 +50,6 @@ export const getSecret = (): string | null => secret;
 export function setSecret(text: string | null): void {
   secret = text;
   storeInTab(secretKey, text);
-}
-
-/** Encodes each byte as one character. */
-export function toBinaryString(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += 8192)
-    text += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  return text;
 }
 
 /** Sends a request to the node and returns the response, whatever its status. */
@@ -131,10 +123,6 @@ async function requestJson<T>(url: string, init: RequestInit, change: Change | n
 export const getJson = <T>(url: string, signal?: AbortSignal): Promise<T> =>
   requestJson(url, signal ? { signal } : {}, null);
 
-/** Sends a value to a route of the web port that does not write. */
-export const postBytes = <T>(url: string, body: Uint8Array<ArrayBuffer>): Promise<T> =>
-  requestJson(url, { method: 'POST', body }, null);
-
 type ApiOptions = { readonly body?: string; readonly change?: Change | undefined };
 
 /** Writes through a route of the HTTP API, such as `/v1/transaction`. Editing must be enabled. */
@@ -193,3 +181,7 @@ export function describeFailure(error: unknown): string {
     ? `${reason}. Nothing was changed.`
     : `${reason}. The outcome is unknown: the change may or may not have been applied.`;
 }
+
+/** Returns the URL of a WebSocket at the page's own origin. */
+export const toSocketUrl = (path: string, ticket: string): string =>
+  `${location.protocol === 'https:' ? 'wss' : 'ws'}://${location.host}${path}?ticket=${ticket}`;

@@ -1,6 +1,6 @@
 // Says in the history what a change was, and whether it is undone.
 import { escapeControls } from '../base/index.ts';
-import type { BulkChange, ChangeNote } from '../server/api/web/page-types/index.ts';
+import type { BulkChange, ChangeNote } from '../operations/history/changes.ts';
 
 /** Describes a change that records nothing about itself. */
 export const describeFiles = ({ isDeletion, isGuess }: BulkChange): string =>

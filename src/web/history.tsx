@@ -1,15 +1,9 @@
 import { Component, createRef, type TargetedEvent } from 'preact';
 import { errorMessage, expiryAuthorName, limits } from '../base/index.ts';
 import { locateEntry } from '../core/locks/index.ts';
-import type {
-  BulkChange,
-  ChangeNote,
-  ChangesPage,
-  HistoryEntry,
-  HistoryPage,
-  WelcomeMessage,
-} from '../server/api/web/page-types/index.ts';
-import { getJson } from './api.ts';
+import type { BulkChange, ChangeNote, ChangesPage } from '../operations/history/changes.ts';
+import type { HistoryEntry, HistoryPage } from '../operations/history/pages.ts';
+import type { WelcomeMessage } from '../server/api/web/page-types/index.ts';
 import { describeFiles, formatUndoLabel, renderNote } from './change-note.tsx';
 import { ChangedSettings } from './changed-settings.tsx';
 import { Diff } from './diff.tsx';
@@ -19,6 +13,7 @@ import { undoChange } from './editing/undo-change.tsx';
 import { formatEtcdKey } from './etcd-keys.ts';
 import { formatNumber, formatTime } from './format.ts';
 import { Link } from './link.tsx';
+import { loadOperations } from './load-operations.ts';
 import { toUrl } from './paths.ts';
 import { isRestricted } from './session.ts';
 import { readChange } from './stored.ts';
@@ -99,7 +94,7 @@ class Change extends Component<ChangeProps, ChangeState> {
     this.setState({ bodies: null, error: '' });
     if (!currentTarget.open) return;
     try {
-      this.setState({ bodies: await readChange(this.props.entry.revision) });
+      this.setState({ bodies: await readChange(this.props.entry) });
     } catch (error) {
       this.setState({ error: errorMessage(error) });
     }
@@ -131,7 +126,7 @@ class Change extends Component<ChangeProps, ChangeState> {
             <span class={`kind ${kind}`}>{isExpired(by) ? 'expired' : kind}</span>
             {renderAuthor(by)}
             {(this.props.isRecent || bodies !== null) && (
-              <ChangedSettings path={path} read={() => bodies ?? readChange(revision)} />
+              <ChangedSettings path={path} read={() => bodies ?? readChange(this.props.entry)} />
             )}
             {note && renderNote(note)}
           </summary>
@@ -213,17 +208,17 @@ export class History extends Component<HistoryProps, HistoryState> {
 
   async load(which: 'latest' | 'newer' | 'older'): Promise<void> {
     const known = which === 'latest' ? null : this.state.page;
-    const range = known && (which === 'older' ? `&max=${known.from - 1}` : `&min=${known.to + 1}`);
+    const range =
+      known === null ? {} : which === 'older' ? { max: known.from - 1 } : { min: known.to + 1 };
     this.request?.abort();
     const request = new AbortController();
     this.request = request;
     try {
-      const url = `/$history?path=${encodeURIComponent(this.props.path)}${range ?? ''}`;
-      const page = await getJson<HistoryPage>(url, request.signal);
+      const page = await (await loadOperations()).readHistoryPage(this.props.path, range);
       if (request.signal.aborted) return;
       const merged = this.merge(known, page, which === 'older');
-      const isSame = known !== null && (await this.isUndescribed(page, request.signal));
-      const changes = isSame ? this.state.changes : await this.loadChanges(merged, request.signal);
+      const isSame = known !== null && (await this.isUndescribed(page));
+      const changes = isSame ? this.state.changes : await this.loadChanges(merged);
       if (request.signal.aborted) return;
       this.setState({ page: merged, changes, error: '' });
       this.notBeforeMs = performance.now() + pollMs;
@@ -236,16 +231,16 @@ export class History extends Component<HistoryProps, HistoryState> {
   }
 
   /** Returns true if new entries affect no description. That saves a busy file a scan of its whole history. */
-  async isUndescribed(page: HistoryPage, signal: AbortSignal): Promise<boolean> {
+  async isUndescribed(page: HistoryPage): Promise<boolean> {
     if (page.entries.some(({ path }) => path !== this.props.path)) return false;
-    const { changes, notes } = await this.loadChanges(page, signal);
+    const { changes, notes } = await this.loadChanges(page);
     return changes.length + notes.length === 0;
   }
 
-  async loadChanges({ entries }: HistoryPage, signal: AbortSignal): Promise<ChangesPage> {
+  async loadChanges({ entries }: HistoryPage): Promise<ChangesPage> {
     if (entries.length === 0) return noChanges;
-    const range = `min=${entries.at(-1)?.revision}&max=${entries[0]?.revision}`;
-    return getJson(`/$changes?path=${encodeURIComponent(this.props.path)}&${range}`, signal);
+    const range = { min: entries.at(-1)?.revision ?? 0, max: entries[0]?.revision ?? 0 };
+    return (await loadOperations()).readChangeNotes(this.props.path, range);
   }
 
   /** Joins two adjacent pages, and drops the entries beyond `entriesMax` at the other end. */

@@ -1,10 +1,9 @@
 // The web view's page, which tools/build/bundle-web.mjs bundles for the browser. This file connects the
 // stream, the model and the URL, and redraws everything from the model. It may import only pure
 // modules, and it writes text from users to the page only as text.
-
 import { render } from 'preact';
-import { formatDuration, limits } from '../base/index.ts';
-import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
+import { errorMessage, formatDuration, limits } from '../base/index.ts';
+import type { WebMessage } from '../server/api/web/page-types/index.ts';
 import { BannerLine } from './banner.tsx';
 import type { BodyFormat } from './body.tsx';
 import { hideOverlaysIfSignedOut } from './editing/confirm.tsx';
@@ -14,8 +13,10 @@ import { DetailsPane } from './file.tsx';
 import { formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
+import { loadOperations, resetOperations } from './load-operations.ts';
 import { isDirectory, Model, type OpenList } from './model.ts';
 import { ancestorPaths, baseName, isPath, parentPath, parseLocation, toUrl } from './paths.ts';
+import { Refresher } from './reports/refresher.ts';
 import { ReportView } from './reports/report-view.tsx';
 import {
   OpenReport,
@@ -24,9 +25,10 @@ import {
   type Section,
   toReportUrl,
 } from './reports/reports.ts';
+import type { ReportQuery } from './reports/types.ts';
 import { Previews } from './search/previews.tsx';
 import { noTerms, TreeSearch } from './search/tree-search.tsx';
-import { session } from './session.ts';
+import { knownSession, session } from './session.ts';
 import { Account, SignIn } from './sign-in.tsx';
 import { Stream } from './stream.ts';
 import { fileCells, type Item, measureNames, Tree } from './tree.tsx';
@@ -43,7 +45,10 @@ const resumedMs = 6000;
 
 const model = new Model();
 /** Its query is `null` while the page shows the tree. */
-const openReport = new OpenReport();
+const openReport = new OpenReport(draw);
+const statusRefresher = new Refresher(refreshStatus, () =>
+  getSection() === 'cluster' ? limits.webStatusMs : limits.webStatusIdleMs,
+);
 const stream = new Stream({ onOpened: onConnected, onMessage, onLinkChanged: draw });
 const previews = new Previews(draw);
 const search = new TreeSearch({ model, previews, openList, closeList, draw, onTermsChanged });
@@ -75,13 +80,29 @@ function onConnected(): void {
   stream.send({ kind: 'hello', from, cluster: model.welcome?.cluster ?? null });
   for (const [list, { pages }] of model.open) stream.send({ kind: 'open', list, pages });
   if (isPath(model.selected)) stream.send({ kind: 'look', path: model.selected });
-  if (openReport.query !== null) stream.send({ kind: 'report', query: openReport.query });
   if (getSection() === 'cluster') stream.send({ kind: 'cluster', on: true });
 }
 
+async function refreshStatus(): Promise<void> {
+  await knownSession;
+  try {
+    model.applyStatus(await (await loadOperations()).readClusterFacts(), performance.now());
+  } catch (error) {
+    // The banner already says that the data is old.
+    if (stream.link.state === 'open') model.failStatus(errorMessage(error));
+  }
+  draw();
+}
+
 function onMessage(received: WebMessage): void {
+  const isReconnected = received.kind === 'welcome' && model.welcome !== null;
   model.applyMessage(received, performance.now());
-  openReport.applyMessage(received, performance.now());
+  if (isReconnected) {
+    resetOperations();
+    openReport.reload();
+  }
+  if (isReconnected || received.kind === 'alarms')
+    statusRefresher.refresh(getSection() === 'cluster' ? 0 : limits.webStatusMs);
   if (received.kind === 'now') session.hasEtcd = received.hasEtcd;
   if (received.kind === 'welcome') {
     session.cluster = received.cluster;
@@ -190,9 +211,9 @@ function setReport(query: ReportQuery | null): void {
   if (query === null && openReport.query === null) return;
   const wasCluster = getSection() === 'cluster';
   openReport.open(query);
-  stream.send({ kind: 'report', query });
   if (wasCluster !== (getSection() === 'cluster'))
     stream.send({ kind: 'cluster', on: !wasCluster });
+  if (!wasCluster && getSection() === 'cluster') statusRefresher.refresh();
 }
 
 /** Changes the search or filter of the report. */
@@ -324,7 +345,8 @@ type TabProps = { readonly view: Section | 'tree'; readonly label: string };
 
 function Tab({ view, label }: TabProps) {
   const url = view === 'tree' ? formatTreeUrl() : toReportUrl({ name: view });
-  const alarms = view === 'cluster' ? model.alarmCount : 0;
+  const alarms =
+    view === 'cluster' ? Math.max(model.alarmCount, model.cluster?.alarms.length ?? 0) : 0;
   const onFollow = () => {
     if (url !== location.pathname + location.search) navigate(url);
   };
@@ -449,6 +471,8 @@ addEventListener('keydown', (event) => {
 });
 
 openList(directoryList('/'));
+// The tab of the cluster shows its alarms, but the first view comes first.
+statusRefresher.refresh(limits.webStatusMs);
 followUrl();
 setUrl(false);
 drawNow();

@@ -1,6 +1,5 @@
 import { limits } from '../base/index.ts';
 import type {
-  ClusterFacts,
   FileCard,
   ListChanges,
   Listing,
@@ -12,6 +11,7 @@ import type {
   WebMessage,
   WelcomeMessage,
 } from '../server/api/web/page-types/index.ts';
+import type { ClusterFacts } from './client/cluster-facts.ts';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
 import { baseName, comparePaths, joinPath, parentPath } from './paths.ts';
 
@@ -80,6 +80,9 @@ export class Model {
   /** When `card` arrived. */
   cardAtMs = 0;
   cluster: ClusterFacts | null = null;
+  /** Why `cluster` could not be read. */
+  statusError: string | null = null;
+  /** The alarms of this node alone, which arrive sooner than those in `cluster`. */
   alarmCount = 0;
   /** Recently removed members. */
   ghosts: Map<string, { member: ClusterFacts['members'][number]; atMs: number }> = new Map();
@@ -108,8 +111,7 @@ export class Model {
         return this.#onChanges(message, nowMs);
       case 'file':
         return this.#onFile(message, nowMs);
-      case 'cluster':
-        return this.#onCluster(message, nowMs);
+
       case 'alarms':
         this.alarmCount = message.alarmCount;
         return;
@@ -126,9 +128,6 @@ export class Model {
         this.refused = message.why;
         this.refusedAtMs = nowMs;
         if (message.list !== null) this.open.delete(message.list);
-        return;
-      case 'report':
-      case 'leaseTimes':
         return;
     }
   }
@@ -313,13 +312,19 @@ export class Model {
     this.cardLitUntilMs = nowMs + highlightMs;
   }
 
-  #onCluster(facts: ClusterFacts, nowMs: number): void {
+  applyStatus(facts: ClusterFacts, nowMs: number): void {
     const here = new Set(facts.members.map(({ id }) => id));
     for (const member of this.cluster?.members ?? []) {
       if (!here.has(member.id)) this.ghosts.set(member.id, { member, atMs: nowMs });
     }
     for (const id of here) this.ghosts.delete(id);
     this.cluster = facts;
+    this.statusError = null;
+  }
+
+  failStatus(reason: string): void {
+    this.cluster = null;
+    this.statusError = reason;
   }
 
   #append(shown: VisibleLine[], directory: string, level: number): void {

@@ -1,10 +1,10 @@
 // The programs that follow a file as their configuration, and the revision that each uses.
 import { Component } from 'preact';
 import { errorMessage, limits } from '../base/index.ts';
-import type { ProgramGroup, ProgramReport } from '../server/api/web/page-types/index.ts';
-import { getJson } from './api.ts';
+import type { ProgramGroup, ProgramReport } from './client/program-report.ts';
 import { formatRevision } from './etcd-keys.ts';
 import { formatCount, formatNumber, formatTime } from './format.ts';
+import { loadOperations } from './load-operations.ts';
 import { session } from './session.ts';
 
 /**
@@ -154,8 +154,9 @@ class Panel extends Component<PanelProps, PanelState> {
     const { path, revision, save } = this.props;
     const expected = this.state.result === null ? (save?.offered?.programs ?? []) : [];
     this.setState({ isChecking: true });
-    const url = `/$programs?path=${encodeURIComponent(path)}&revision=${revision}`;
-    const report = await getJson<ProgramReport>(url, this.unmounted.signal).catch(errorMessage);
+    const report = await loadOperations()
+      .then(({ readProgramReport }) => readProgramReport(path, revision))
+      .catch(errorMessage);
     if (this.unmounted.signal.aborted) return;
     const ids = new Set(typeof report === 'string' ? [] : report.programs.map(({ id }) => id));
     const gone = expected.filter(({ id }) => !ids.has(id));

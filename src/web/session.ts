@@ -22,6 +22,10 @@ export const session: {
   hasEtcd: false,
 };
 
+const firstTicket = Promise.withResolvers<void>();
+/** Resolves once `session.facts` describes the user. */
+export const knownSession: Promise<void> = firstTicket.promise;
+
 const matchesGlob = (glob: string, text: string): boolean =>
   compileGlob(glob)?.matches(text as Path) === true;
 
@@ -77,6 +81,7 @@ export async function fetchTicket(signal: AbortSignal): Promise<string> {
     return new Promise(() => {});
   }
   Object.assign(session, { facts, account: facts.name, needsSecret: false });
+  firstTicket.resolve();
   return ticket;
 }
 

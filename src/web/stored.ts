@@ -3,6 +3,7 @@ import { formatByteSize, sameBytes } from '../base/index.ts';
 import type { EncodedFile, FilePage } from '../server/api/web/page-types/index.ts';
 import { getJson, RequestError } from './api.ts';
 import { decodeBody } from './format.ts';
+import { loadOperations } from './load-operations.ts';
 
 /** A version of a file. If the file does not exist, `bytes` is `null` and `revision` is 0. */
 export type Version = {
@@ -32,8 +33,6 @@ type FileResponse = {
   readonly below?: Omit<Subtree, 'revision'>;
 };
 
-type ChangeResponse = { readonly before: string | null; readonly after: string | null };
-
 /** The paths and values of a directory that the page holds in memory, for an export or a rename. */
 const directoryBytesMax = 32 * 1024 * 1024;
 
@@ -62,10 +61,13 @@ export async function readPath(path: string): Promise<{ version: Version; below:
 }
 
 /** Returns a file's bodies before and after the change at a revision. */
-export async function readChange(revision: number) {
-  const { before, after } = await getJson<ChangeResponse>(`/$change?revision=${revision}`);
-  return { before: fromBase64(before), after: fromBase64(after) };
-}
+export const readChange = async ({
+  path,
+  revision,
+}: {
+  readonly path: string;
+  readonly revision: number;
+}) => (await loadOperations()).readChangeVersions(path, revision);
 
 /** Overestimates by up to two bytes. */
 export const getBodyBytes = ({ bodyBase64 }: { bodyBase64: string }): number =>

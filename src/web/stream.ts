@@ -1,4 +1,5 @@
-import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
+import type { WebMessage } from '../server/api/web/page-types/index.ts';
+import { toSocketUrl } from './api.ts';
 import { fetchTicket } from './session.ts';
 
 /** The state of the connection to the node. */
@@ -12,7 +13,6 @@ type StreamRequest =
   | { readonly kind: 'open'; readonly list: string; readonly pages: number }
   | { readonly kind: 'close'; readonly list: string }
   | { readonly kind: 'look'; readonly path: string }
-  | { readonly kind: 'report'; readonly query: ReportQuery | null }
   | { readonly kind: 'cluster'; readonly on: boolean };
 
 type StreamListener = {
@@ -77,8 +77,7 @@ export class Stream {
   }
 
   #open(ticket: string): void {
-    const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
-    const socket = new WebSocket(`${scheme}://${location.host}/$live?ticket=${ticket}`);
+    const socket = new WebSocket(toSocketUrl('/$live', ticket));
     this.#socket = socket;
     const timeout = setTimeout(() => socket.close(), ticketMsMax);
     socket.onopen = () => {

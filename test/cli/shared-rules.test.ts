@@ -5,12 +5,12 @@ import { summariseBackup } from '../../src/cli/doozer/backup/status.ts';
 import { doozer } from '../../src/cli/doozer/main.ts';
 import type { Client, Lease } from '../../src/client/index.ts';
 import type { BackupHealth } from '../../src/protocol/native/index.ts';
-import { toBackupFacts } from '../../src/server/api/web/backup-facts.ts';
 import type { Daemon } from '../../src/server/daemon/index.ts';
+import { toBackupFacts } from '../../src/web/client/backup-facts.ts';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
-import { fetchReport } from '../server/api/web/support/fetch-report.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { eventually, until } from '../support/until.ts';
+import { fetchReport } from '../web/page-client.ts';
 import { createSurvey, health } from './fake-survey.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 

@@ -1,14 +1,16 @@
 // At each limit, the writer accepts the data and every reader of it works. One step beyond, the writer
 // refuses and names the limit. The commands run with a small heap.
+
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { z } from 'zod';
 import { limits } from '../../src/base/index.ts';
 import { put } from '../../src/client/connect/index.ts';
+import { readLatestChanges } from '../../src/operations/history/pages.ts';
 import { limitRows } from '../../tools/bench/limit-rows.mjs';
 import { startProgram } from '../cli/program.ts';
-import { fetchReport } from '../server/api/web/support/fetch-report.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { eventually } from '../support/until.ts';
+import { fetchReport } from '../web/page-client.ts';
 
 const nodes = new TestNodes();
 const timeout = 900_000;
@@ -132,7 +134,7 @@ async function expectReadable(path: string, body: string): Promise<void> {
   expect(await expectOutput(['cat', path])).toBe(body);
   expect(await get(`/v1/tree${path}`)).toBe(body);
   await getFromWeb(`/$file?path=${path}`);
-  await getFromWeb(`/$history?path=${path}`);
+  await readLatestChanges(client, path, {}, 1);
   for (const command of ['stat', 'ls', 'du', 'history', 'undo'])
     expect(await expectOutput([command, path])).not.toBe('');
   expect(await expectOutput(['history', '--at', `${await client.revision()}`, path])).toBe(body);

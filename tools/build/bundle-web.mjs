@@ -50,11 +50,13 @@ const withInlineLimits = {
   },
 };
 
-/** Lets esbuild omit the files behind a pure module's index.ts that the page does not use. */
+/** Lets esbuild omit the files behind a module's index.ts that the page does not use. */
 const withoutSideEffects = {
   name: 'without-side-effects',
   setup({ onResolve }) {
-    const pureAreas = ['base', 'core'].map((name) => join(top, 'src', name));
+    const pureAreas = ['base', 'core', 'protocol', 'io', 'client', 'agent', 'operations'].map(
+      (name) => join(top, 'src', name),
+    );
     onResolve({ filter: /^\..*\.ts$/ }, ({ path, resolveDir }) => {
       const file = join(resolveDir, path);
       const isPure = pureAreas.some((area) => file.startsWith(area));

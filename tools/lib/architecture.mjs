@@ -21,7 +21,7 @@ export const modules = {
   'core/locks':             { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/catalog':           { kind: 'pure',   may: ['base', 'core/services'], npm: [] },
   'core/health':            { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
-  'core/secrets':           { kind: 'pure',   may: [], npm: [] },
+  'core/secrets':           { kind: 'pure',   may: ['base'], npm: [] },
   'core/documents':         { kind: 'ported', may: ['base', 'core/secrets'], npm: ['jsonc-parser', 'smol-toml', 'yaml'] },
   'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
   'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
@@ -52,9 +52,9 @@ export const modules = {
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'server/node'], npm: [] },
   'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'client', 'server/api/rpc'], npm: [] },
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
-  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
+  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/locks', 'core/health', 'core/secrets', 'core/tree', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/listeners':   { kind: 'system', may: ['base', 'core/health', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http'], npm: ['ws', 'prom-client'] },
-  'server/api/web/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web'], npm: ['ws'] },
+  'server/api/web/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/secrets', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web'], npm: ['ws'] },
   'server/api/etcd/grpc':   { kind: 'ported', may: ['base', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'server/api/rpc', 'server/api/etcd'], npm: [] },
   'server/api/etcd/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/etcd', 'server/api/etcd/grpc'], npm: [] },
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/values', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
@@ -74,7 +74,7 @@ export const modules = {
   'cli/doozerd':            { kind: 'system', may: ['base', 'core/paths', 'core/tree', 'io/interfaces', 'io/system', 'io/tls', 'io/x509', 'client/discovery', 'server/daemon', 'cli/kit', 'cli/node-settings', 'cli/doozer-etcd'], npm: ['commander'] },
   'cli/doozer':             { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway', 'agent/mirror', 'cli/kit', 'cli/node-settings', 'cli/doozerd', 'operations'], npm: ['commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml'] },
   cli:                      { kind: 'system', may: ['base', 'io/directories', 'cli/kit', 'cli/doozerd', 'cli/doozer'], npm: [] },
-  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'core/undo', 'protocol', 'io/interfaces', 'client', 'server/api/web', 'operations'], npm: ['@bufbuild/protobuf', 'preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
+  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'client', 'server/api/web', 'operations'], npm: ['@bufbuild/protobuf', 'preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
 };
 
 /** The top-level directories of src/, each with the other areas that it may import. */

@@ -50,18 +50,19 @@ export const webLimits = {
   webReportTextMax: 200,
   webReportItems: 12,
   webReportPaths: 3,
-  /** The minimum interval between updates of those pages, while the tree changes and while it does not. */
-  webReportMs: 200,
-  webReportIdleMs: 1000,
+  /** The shortest interval in which a page reads its report again. */
+  webReportMs: 400,
+  /** The intervals in which a page reads the status: on the Cluster page, and on the others. */
+  webStatusMs: 1000,
+  webStatusIdleMs: 10_000,
   /** The pause between two queries of another member's health, while any page is open. */
   webSurveyMs: 2000,
-  /** The leases whose programs a search of the locks covers. */
-  webHolderNamesMax: 10_000,
-  /** Changed files below /service since the last update. With more, the services are reloaded. */
-  webServiceChangesMax: 20_000,
+  /** The directories in which a page looks for locks. With more, it reads their parents. */
+  webLockDirectoriesMax: 32,
+  /** The values that a page holds for an undo. For a larger one, it names the command. */
+  webUndoBytesMax: 128 * mib,
   /** The past changes in one page of a history, and the revisions that are searched in one step. */
   webPastEvents: 25,
-  webPastRevisions: 2000,
   /** A history offers to undo a change without an id if it overwrote or deleted this many files. Fewer look routine. */
   webUnnamedChangeFilesMin: 10,
   /** The groups of like programs that a file's page lists. It counts the rest. */

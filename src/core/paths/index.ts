@@ -34,6 +34,7 @@ export {
   pathSyntaxHint,
   rootPath,
 } from './path.ts';
+export { PathFilter } from './path-filter.ts';
 export {
   accessDirectory,
   awaitsSeedsName,

@@ -19,7 +19,7 @@ export type Objection = {
 
 type TypedChange = {
   readonly path: string;
-  readonly differences: readonly Difference[];
+  readonly differences: readonly Pick<Difference, 'previous' | 'setting'>[];
   /** Signs of a typing error. They count unless a program can tell which settings it reads. */
   readonly doubts?: readonly Objection[] | undefined;
   /** True if the path is known to be right, although no program follows it. */

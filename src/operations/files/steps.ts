@@ -79,6 +79,8 @@ export type BulkOperation = {
   readonly onConflict?: ConflictListener;
   /** Files that the caller leaves out. With `onConflict`, a step that depends on one is skipped too. */
   readonly excludedPaths?: Iterable<string>;
+  /** Receives the steps of each batch once they are applied or skipped. */
+  readonly onDone?: (steps: readonly FileChangeStep[]) => void;
   readonly notify?: (message: string) => void;
   readonly show?: ProgressReporter;
 };
@@ -92,7 +94,7 @@ export type BulkOperation = {
 export async function applySteps(
   client: Client,
   steps: Steps,
-  { name, onConflict, resumeAdvice, stepCount, excludedPaths, notify, show }: BulkOperation,
+  { name, onConflict, resumeAdvice, stepCount, excludedPaths, onDone, notify, show }: BulkOperation,
 ): Promise<{ readonly count: number; readonly isAtomic: boolean }> {
   let count = 0;
   let isAtomic = true;
@@ -107,6 +109,7 @@ export async function applySteps(
         ? applySkippingConflicts(client, batch.steps, skippedPaths, onConflict)
         : applyBatch(client, batch.steps));
       count += batch.steps.length;
+      onDone?.(batch.steps);
       show?.(
         () => `${stepCount ? `${formatBar(count, stepCount)} ` : ''}${formatFileCount(count)} done`,
       );

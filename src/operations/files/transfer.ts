@@ -1,5 +1,5 @@
 // Plans the copy or the move of a file or a directory.
-import { limits, type ProgressReporter } from '../../base/index.ts';
+import { isExpiry, limits, type ProgressReporter } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { OperationError } from '../errors.ts';
@@ -31,6 +31,8 @@ export type TransferPlan = {
   /** Those of `sourcePaths` that have a lease. */
   readonly leasedPaths: readonly string[];
   readonly leasedTargetPaths: readonly string[];
+  /** Those of `leasedPaths` whose lease a program holds, and that do not merely have a TTL. */
+  readonly ownedPaths: readonly string[];
   /** What the programs are offered. `origin` is the file that has the value, or `null` for a deletion. */
   readonly offered: readonly { readonly path: string; readonly origin: string | null }[];
   readonly readOffered: (file: { readonly origin: string | null }) => Promise<Uint8Array | null>;
@@ -104,6 +106,9 @@ export async function planTransfer(
     targetPaths: [...wanted],
     existingRevisionByPath,
     leasedPaths,
+    ownedPaths: sourceFiles
+      .filter(({ lease = 0 }) => lease !== 0 && !isExpiry(lease))
+      .map(({ path }) => path),
     leasedTargetPaths: existing
       .filter(({ lease, path }) => lease && wanted.has(path))
       .map(({ path }) => path),

@@ -22,8 +22,28 @@ export type FoundEntry = {
   readonly share?: ShareSummary<unknown> & { readonly path: string };
 };
 
+export type FoundQueue = LockQueue<WalkedEntry>;
+
 /** Returns the holders and waiters at or below the path or glob `selection`, in queue order. */
 export async function findLocks(client: Client, selection: string): Promise<FoundEntry[]> {
+  const { queues, selectedPaths } = await findQueues(client, selection);
+  return queues
+    .sort((a, b) => comparePaths(a.id as Path, b.id as Path))
+    .flatMap((queue) =>
+      queue.first.kind === 'share'
+        ? toShareEntry(queue)
+        : queue.entries
+            .filter(({ path }) => selectedPaths.has(path))
+            .sort((a, b) => a.token - b.token)
+            .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
+    );
+}
+
+/** Returns the whole queues of those locks, and the paths of their entries that `selection` covers. */
+export async function findQueues(
+  client: Client,
+  selection: string,
+): Promise<{ readonly queues: FoundQueue[]; readonly selectedPaths: ReadonlySet<string> }> {
   const queues = new Map<string, LockQueue<WalkedEntry>>();
   const seen = new Set<string>();
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
@@ -48,7 +68,7 @@ export async function findLocks(client: Client, selection: string): Promise<Foun
   const addReadable = (glob: string) =>
     addFiles(client.walk(glob, options)).catch(ignoreErrors('ERR_ACCESS_DENIED'));
   await addReadable(selection);
-  const selected = new Set(seen);
+  const selectedPaths = new Set(seen);
 
   // The state of an entry also depends on those outside the selection, such as a reader's on the writers.
   const [belowGlob, selectionGlob] = [compileGlob(below), compileGlob(selection)];
@@ -57,17 +77,10 @@ export async function findLocks(client: Client, selection: string): Promise<Foun
   }
   for (const { first } of queues.values()) blockEnclosingLocks(queues, first);
 
-  return [...queues.values()]
-    .filter(({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path))
-    .sort((a, b) => comparePaths(a.id as Path, b.id as Path))
-    .flatMap((queue) =>
-      queue.first.kind === 'share'
-        ? toShareEntry(queue)
-        : queue.entries
-            .filter(({ path }) => selected.has(path))
-            .sort((a, b) => a.token - b.token)
-            .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
-    );
+  const used = [...queues.values()].filter(
+    ({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path),
+  );
+  return { queues: used, selectedPaths };
 }
 
 function toShareEntry({ entries, first }: LockQueue<WalkedEntry>): FoundEntry {

@@ -2,7 +2,6 @@
 import { errorMessage, escapeControls, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { describeHolders, toHolderQuery } from '../../protocol/native/index.ts';
-import type { findLocks } from './find-locks.ts';
 
 /** They run at once, so that an unresponsive node delays a round only once. */
 const surveysMax = 8;
@@ -20,7 +19,7 @@ type LockPrograms = {
 /** Returns the programs that the nodes name in time, holders first. The list is useful without them. */
 export async function findPrograms(
   { admin }: Pick<Client, 'admin'>,
-  entries: Awaited<ReturnType<typeof findLocks>>,
+  entries: readonly { readonly file: { readonly path: string }; readonly isHeld: boolean }[],
 ): Promise<LockPrograms> {
   const batchSize = limits.transactionOperationsMax;
   const paths = [...entries]

@@ -3,22 +3,37 @@ import { maskSecretsInMessage } from '../../core/secrets/index.ts';
 import {
   excludesAddress,
   explainInstance,
+  instanceFile,
   type ListedInstance,
   listedState,
   ServiceTable,
   serviceDirectory,
   servicesDirectory,
+  weightFile,
 } from '../../core/services/index.ts';
+import { ignoreErrors } from '../errors.ts';
 
 export type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
+export const toInstancesGlob = (service: string | undefined): string =>
+  `${service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service)}/*`;
+
 export async function readServices(client: Client, service: string | undefined): Promise<Services> {
   const table = new ServiceTable();
-  const files = [];
-  const directory = service === undefined ? `${servicesDirectory}/*` : serviceDirectory(service);
-  for await (const file of client.walk(`${directory}/*`)) files.push(file);
-  applyServiceChange(table, { kind: 'all', files }, 0);
+  applyServiceChange(
+    table,
+    { kind: 'all', files: await client.walk(toInstancesGlob(service)).toArray() },
+    0,
+  );
   return new Map([...table.serviceNames()].sort().map((name) => [name, table.instances(name)]));
+}
+
+/** Returns true if the client may read every instance of a service, and its weight. */
+export async function mayReadService(client: Client, service: string): Promise<boolean> {
+  const reads = [instanceFile, weightFile].map((toFile) =>
+    client.get(toFile(service, '_')).catch(ignoreErrors('ERR_ACCESS_DENIED')),
+  );
+  return !(await Promise.all(reads)).includes(undefined);
 }
 
 export const findExcludedAddresses = (instances: readonly ListedInstance[]): Set<string> =>

@@ -1,10 +1,13 @@
 // Confirms a save, and first offers the value to the programs that follow the file.
-import type { ProgramReport } from '../../server/api/web/page-types/index.ts';
-import { postBytes, RequestError } from '../api.ts';
+
+import { RequestError } from '../api.ts';
+import type { ProgramReport } from '../client/program-report.ts';
+import type { Objection } from '../client/programs.ts';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
+import { loadOperations } from '../load-operations.ts';
 import { expectConfirmation } from '../programs.tsx';
-import { type Objection, rejectionWarning, renderObjection, toObjection } from './ask-programs.tsx';
-import { type Confirmation, confirmAction } from './confirm.tsx';
+import { rejectionWarning, renderObjection } from './ask-programs.tsx';
+import { type Confirmation, confirmAction, notify } from './confirm.tsx';
 
 type Check = { readonly report: ProgramReport; readonly objection: Objection | null };
 
@@ -21,11 +24,6 @@ type Save = Omit<Confirmation, 'run'> & {
   /** Resolves with `null` if it wrote nothing, and the dialog should close. */
   readonly write: () => Promise<Saved | null>;
 };
-
-async function offer({ bytes, path }: Save): Promise<Check> {
-  const report = await postBytes<ProgramReport>(`/$offer?path=${encodeURIComponent(path)}`, bytes);
-  return { report, objection: toObjection(report) };
-}
 
 /** Resolves when the last dialog has closed, with the objection if that is why nothing was saved. */
 export async function confirmCheckedSave(
@@ -45,7 +43,11 @@ export async function confirmCheckedSave(
     if (saved === null) return null;
     state.isSaved = true;
     expectConfirmation(save.path, saved.revision, report);
-    return report.programs.length === 0 && report.unchecked.length === 0
+    if (report.unchecked.length > 0) {
+      notify(`${saved.notice} It is not confirmed: ${report.unchecked.join('; ')}.`, 'bad');
+      return null;
+    }
+    return report.programs.length === 0
       ? `${saved.notice} No program follows it, so no schema has checked it.`
       : saved.notice;
   };
@@ -54,7 +56,8 @@ export async function confirmCheckedSave(
     run: async (_, showProgress) => {
       showProgress('Checking with the programs…');
       // A second attempt may follow a write with an unknown outcome, and must not report "Not saved".
-      if (!state.isInDoubt || state.check === null) state.check = await offer(save);
+      if (!state.isInDoubt || state.check === null)
+        state.check = await (await loadOperations()).offerValue(save.path, save.bytes);
       showProgress('');
       return state.isCancelled || state.check.objection !== null ? null : write(state.check);
     },

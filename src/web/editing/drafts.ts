@@ -1,7 +1,8 @@
 // Unsaved text, by path. It outlives the editor, so that browsing or reloading cannot lose it.
 // It includes the file's contents, so it belongs to the account that read them.
 
-import { loadFromTab, storeInTab, toBinaryString } from '../api.ts';
+import { toBinaryString } from '../../base/index.ts';
+import { loadFromTab, storeInTab } from '../api.ts';
 import { fromBase64, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
 

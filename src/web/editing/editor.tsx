@@ -2,6 +2,7 @@ import { Component, createRef } from 'preact';
 import { errorMessage, formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { RequestError, writeFile } from '../api.ts';
+import type { Objection } from '../client/programs.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { formatJson } from '../format.ts';
@@ -13,7 +14,7 @@ import {
   findJsonError,
   fromEditorText,
 } from '../text.ts';
-import { type Objection, renderObjection } from './ask-programs.tsx';
+import { renderObjection } from './ask-programs.tsx';
 import { confirmCheckedSave, type Saved, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts, storeDrafts } from './drafts.ts';

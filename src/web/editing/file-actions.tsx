@@ -6,12 +6,13 @@ import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatEtcdKey, formatEtcdName, formatPath } from '../etcd-keys.ts';
 import { formatCount } from '../format.ts';
+import { loadOperations } from '../load-operations.ts';
 import { baseName, isControlPath, isPath, joinPath } from '../paths.ts';
 import { toReportUrl } from '../reports/reports.ts';
 import { canWrite, canWriteBelow, session } from '../session.ts';
-import { readDirectory, readPath, type Version } from '../stored.ts';
+import { readPath, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
-import { askPrograms } from './ask-programs.tsx';
+import { confirmDespite } from './ask-programs.tsx';
 import { confirmCheckedSave, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { Draft, drafts } from './drafts.ts';
@@ -166,6 +167,9 @@ function describeDeletion(path: string, { bytes, lease }: Version & { bytes: Uin
     : 'You can restore it for as long as the history has this deletion.';
 }
 
+const confirmWithPrograms = async (path: string): Promise<boolean> =>
+  confirmDespite('Delete', path, await (await loadOperations()).checkDeletion(path));
+
 async function remove(path: string): Promise<void> {
   const version = await readExisting(path);
   const isDone = await confirmAction({
@@ -179,7 +183,7 @@ async function remove(path: string): Promise<void> {
     action: 'Delete',
     isDestructive: true,
     run: async () => {
-      if (!(await askPrograms('Delete', path, [{ path, bodyBase64: null }]))) return null;
+      if (!(await confirmWithPrograms(path))) return null;
       const { isRepeat } = await writeOnce(path, null, deleteFile(path, version));
       return isRepeat ? `${formatPath(path)} is already deleted.` : `Deleted ${formatPath(path)}.`;
     },
@@ -220,12 +224,7 @@ async function removeDirectory(path: string): Promise<void> {
     run: async (form) => {
       if (String(form.get('name')).trim() !== baseName(path))
         throw new RequestError('rejected', `Type "${baseName(path)}" to confirm`);
-      const isOfferable = count <= limits.transactionOperationsMax;
-      const list = async () =>
-        isOfferable
-          ? (await readDirectory(path)).files.map((file) => ({ ...file, bodyBase64: null }))
-          : null;
-      if (!(await askPrograms('Delete', path, list))) return null;
+      if (!(await confirmWithPrograms(path))) return null;
       const { deleted } = await callApi<{ deleted: number }>('DELETE', url);
       if (deleted === 0) return `${path} is already deleted.`;
       return `Deleted ${formatCount(deleted, 'file')} below ${path}.`;

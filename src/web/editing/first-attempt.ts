@@ -1,15 +1,6 @@
 // Recognises a write whose response was lost: its repetition conflicts with its own result.
 import { RequestError } from '../api.ts';
-import { fromBase64, isSameBody, readPath } from '../stored.ts';
-
-/** A body of `null` means that the file does not exist. */
-export type FileState = { readonly path: string; readonly bodyBase64: string | null };
-
-export async function areInState(files: readonly FileState[]): Promise<boolean> {
-  for (const { bodyBase64, path } of files)
-    if (!isSameBody((await readPath(path)).version.bytes, fromBase64(bodyBase64))) return false;
-  return true;
-}
+import { isSameBody, readPath } from '../stored.ts';
 
 /**
  * Resolves with the revision of a guarded write. If the guard fails because the file already has

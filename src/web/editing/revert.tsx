@@ -4,24 +4,17 @@ import {
   formatRevisionRange,
   isExpiry,
 } from '../../base/index.ts';
-import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
-import {
-  beginUndo,
-  deleteFile,
-  describeFailure,
-  RequestError,
-  toBinaryString,
-  writeFile,
-} from '../api.ts';
+import type { HistoryEntry } from '../../operations/history/pages.ts';
+import { beginUndo, deleteFile, describeFailure, RequestError, writeFile } from '../api.ts';
 import { ChangedSettings } from '../changed-settings.tsx';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
+import { loadOperations } from '../load-operations.ts';
 import { isSameBody, readChange, readPath } from '../stored.ts';
-import { askPrograms } from './ask-programs.tsx';
+import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { writeOnce } from './first-attempt.ts';
-
-export const redoWarning = 'This change is itself an undo. Taking it back restores what it undid.';
+import { redoWarning, undoChange } from './undo-change.tsx';
 
 /**
  * Returns a file to its state before a change. That takes one click if it undoes only that change.
@@ -33,7 +26,14 @@ export async function revert(
   isUndo: boolean,
 ): Promise<void> {
   try {
-    const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
+    const { checkValues, isRenamedHere } = await loadOperations();
+    // Reverting only the new name would discard the only copy.
+    if (kind !== 'deleted' && (await isRenamedHere(revision)))
+      return await undoChange('/', revision);
+    const [{ before }, { version }] = await Promise.all([
+      readChange({ path, revision }),
+      readPath(path),
+    ]);
     const state = `its state before ${formatRevision(path, revision)}`;
     const name = formatPath(path);
     const losesExpiry = before !== null && !wasLeased && isExpiry(version.lease);
@@ -48,8 +48,8 @@ export async function revert(
           ? 'Restore'
           : 'Revert';
     const run = async () => {
-      const bodyBase64 = before && btoa(toBinaryString(before));
-      if (!(await askPrograms(action, path, [{ path, bodyBase64 }]))) return null;
+      if (!(await confirmDespite(action, path, await checkValues([{ path, body: before }]))))
+        return null;
       const nonce = Math.floor(Math.random() * changeNonceLimit);
       const last = Math.max(revision, version.revision);
       const change = beginUndo(

@@ -1,17 +1,17 @@
-// Shows the node's plan for undoing a whole change, applies it, and reports what is left.
+// Shows the plan for undoing a whole change, applies it, and reports what is left.
+
 import { Component, type TargetedEvent } from 'preact';
-import { errorMessage } from '../../base/index.ts';
-import type { Excerpt, UndoRow, UndoSummary } from '../../server/api/web/page-types/index.ts';
-import { getJson } from '../api.ts';
+import type { Excerpt } from '../../core/secrets/index.ts';
+import type { SkipReason } from '../../core/undo/index.ts';
+import type { UndoRun } from '../client/operations.ts';
+import type { UndoRow } from '../client/undo.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath } from '../etcd-keys.ts';
 import { formatCount, formatNumber, formatTime } from '../format.ts';
+import { loadOperations } from '../load-operations.ts';
 import { renderExcerpt } from '../search/previews.tsx';
-import { readChange, readPath } from '../stored.ts';
-import { toPartialFailure } from './batches.ts';
+import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
-import { redoWarning } from './revert.tsx';
-import { formatUndoCommand, UndoRun } from './undo-steps.ts';
 
 const namedPathsMax = 5;
 
@@ -23,32 +23,23 @@ function formatPaths(paths: readonly string[], count = paths.length): string {
   );
 }
 
-const countSkipped = ({ skippedCounts }: UndoSummary): number =>
-  Object.values(skippedCounts).reduce((sum, count) => sum + count);
-
-function describeMissingStart(undo: UndoSummary): string {
-  const command = undo.name.includes(':')
-    ? formatUndoCommand(undo)
-    : `doozer undo ${undo.directory} --deleted --to TIME`;
-  return `This node's history may lack the start of the change. To use the backup, run "${command}".`;
-}
+const describeMissingStart = ({ undo }: UndoRun): string =>
+  `This node's history may lack the start of the change. To use the backup, run "doozer undo ${undo.directory} --deleted --to TIME".`;
 
 /** Returns a sentence for each reason why a file is not as it was before the change. */
-function describeRemainder(undo: UndoSummary, run: UndoRun): string[] {
-  const { skippedCounts, skips } = undo;
-  const describeSkips = (reason: keyof typeof skippedCounts, why: string): string | false => {
-    const paths = skips.filter((skip) => skip.reason === reason).map(({ path }) => path);
-    const count = skippedCounts[reason];
-    const names = paths.length === 0 ? formatCount(count, 'file') : formatPaths(paths, count);
-    return count > 0 && `Skipped ${names}: ${why}.`;
-  };
+function describeRemainder(run: UndoRun): string[] {
+  const { mayPredateHistory, plan } = run.undo;
+  const describeSkips = (reason: SkipReason, why: string): string | false =>
+    describe(
+      plan.listSkipped(reason).map(({ path }) => path),
+      why,
+    );
+  const laterCount = plan.listSkipped('changedLater').length;
   const describe = (paths: readonly string[], why: string): string | false =>
     paths.length > 0 && `Skipped ${formatPaths(paths)}: ${why}.`;
-  const failed = run.listPaths('conflict', 'tooLarge', 'lastCopy');
+  const failed = run.listPaths('conflict', 'lastCopy');
   const options =
-    skippedCounts.changedLater + run.listPaths('conflict').length > 0
-      ? ['--allow', 'later-writes']
-      : [];
+    laterCount + run.listPaths('conflict').length > 0 ? ['--allow', 'later-writes'] : [];
   return [
     describeSkips('changedLater', 'changed again later'),
     describeSkips('leased', 'a file with a lease or TTL may be a lock'),
@@ -57,58 +48,51 @@ function describeRemainder(undo: UndoSummary, run: UndoRun): string[] {
       run.listPaths('conflict'),
       'changed meanwhile, not writable, or blocked by a file that must be removed first',
     ),
-    describe(run.listPaths('tooLarge'), 'about 1 MiB or more'),
+    describeSkips('busyFile', 'the history has dropped its versions'),
+    describeSkips('historyGap', 'the history no longer has this counter'),
     describe(run.listPaths('lastCopy'), 'the only copy of a file that did not return'),
-    skippedCounts.changedLater + failed.length > 0 &&
-      `To undo them anyway${run.listPaths('excluded').length > 0 ? ', along with the files that you unchecked' : ''}, run "${formatUndoCommand(undo, ...options)}".`,
-    undo.mayPredateHistory && describeMissingStart(undo),
+    laterCount + failed.length > 0 &&
+      `To undo them anyway${run.listPaths('excluded').length > 0 ? ', along with the files that you unchecked' : ''}, run "${run.formatCommand(...options)}".`,
+    mayPredateHistory && describeMissingStart(run),
   ].filter((sentence) => sentence !== false);
 }
 
 async function apply(
-  undo: UndoSummary,
   run: UndoRun,
   excludedPaths: ReadonlySet<string>,
   showProgress: (text: string) => void,
 ): Promise<string | null> {
-  const countApplied = (): number => run.listPaths('applied').length;
-  const formatProgress = (): string => {
-    const total = run.steps.length - run.listPaths('excluded').length + countSkipped(undo);
-    return `Undid ${formatNumber(countApplied())} of ${formatCount(total, 'file')}`;
-  };
-  if (!(await run.askPrograms(excludedPaths))) return null;
-  try {
-    await run.apply(excludedPaths, () => showProgress(formatProgress()));
-  } catch (error) {
-    throw countApplied() === 0 ? error : toPartialFailure(error, formatProgress());
-  }
-  const remainder = describeRemainder(undo, run);
+  const { directory, plan } = run.undo;
+  if (!(await confirmDespite('Change', directory, await run.prepare(excludedPaths)))) return null;
+  await run.apply(showProgress);
+  const remainder = describeRemainder(run);
   if (remainder.length === 0)
-    return run.steps.length === 0
+    return plan.changes.length === 0
       ? 'The change is marked as undone.'
-      : `Undid the change to ${formatCount(countApplied(), 'file')}.`;
-  notify([`${formatProgress()}.`, ...remainder].join(' '), 'bad');
+      : `Undid the change to ${formatCount(run.listPaths('applied').length, 'file')}.`;
+  notify([`${run.formatProgress()}.`, ...remainder].join(' '), 'bad');
   return null;
 }
 
-function renderWarnings(undo: UndoSummary) {
-  const { deletionCount, hasFilesElsewhere, isGuess, samples, warnings } = undo;
+function renderWarnings(run: UndoRun) {
+  const { hasFilesElsewhere, mayPredateHistory, plan } = run.undo;
+  const deletionCount = plan.changes.filter(({ past }) => past === null).length;
   return [
-    undo.isUndo && redoWarning,
+    run.isUndo && redoWarning,
     deletionCount > 0 &&
-      `This deletes ${formatCount(deletionCount, 'file')} that the change created.${undo.name.includes(':') ? '' : ' A file that it moved here may not return to its old path.'}`,
-    isGuess &&
+      `This deletes ${formatCount(deletionCount, 'file')} that the change created.${run.name.includes(':') ? '' : ' A file that it moved here may not return to its old path.'}`,
+    run.isGuess &&
       'The client did not name its change, so this is a guess: the writes that it sent without a pause.',
     hasFilesElsewhere &&
       'The change also has files outside this directory. To include them, undo it from a directory further up.',
-    ...warnings.map((text) => `${text[0]?.toUpperCase()}${text.slice(1)}.`),
-    samples.some(({ path }) => path.startsWith('/etcd/registry/')) && (
+    ...run.listWarnings().map((text) => `${text[0]?.toUpperCase()}${text.slice(1)}.`),
+    plan.changes.some(({ path }) => path.startsWith('/etcd/registry/')) && (
       <>
         Kubernetes may delete restored objects again. Use <code>doozer undo</code>, which checks
         that they stay.
       </>
     ),
-    undo.mayPredateHistory && describeMissingStart(undo),
+    mayPredateHistory && describeMissingStart(run),
   ].map((text) => text && <p class="message">{text}</p>);
 }
 
@@ -124,48 +108,33 @@ const renderValue = (excerpt: Excerpt | null) => (
   </span>
 );
 
-type ValuesState = {
-  readonly bodies: { readonly before: Uint8Array | null; readonly after: Uint8Array | null } | null;
-  readonly error: string;
-};
-
 /** The start of both values, which expands to their whole difference. */
-class Values extends Component<{ readonly row: UndoRow }, ValuesState> {
-  override state: ValuesState = { bodies: null, error: '' };
+class Values extends Component<{ readonly row: UndoRow }, { readonly isOpen: boolean }> {
+  override state = { isOpen: false };
 
-  onToggle = async ({ currentTarget }: TargetedEvent<HTMLDetailsElement>) => {
-    if (!currentTarget.open) return;
-    const { path, revision } = this.props.row;
-    try {
-      const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
-      this.setState({ bodies: { before: version.bytes, after: before }, error: '' });
-    } catch (error) {
-      this.setState({ error: errorMessage(error) });
-    }
-  };
+  onToggle = ({ currentTarget }: TargetedEvent<HTMLDetailsElement>) =>
+    this.setState({ isOpen: currentTarget.open });
 
   render() {
-    const { current, past, path } = this.props.row;
-    const { bodies, error } = this.state;
+    const { bodies, current, past, path } = this.props.row;
     return (
       <details class="values" onToggle={this.onToggle}>
         <summary>
           <span class="dim">now</span> {renderValue(current)} <span class="dim">was</span>{' '}
           {renderValue(past)}
         </summary>
-        {bodies !== null ? (
-          <Diff path={path} {...bodies} />
-        ) : (
-          <p class={error === '' ? 'dim' : 'message bad'}>{error || 'loading'}</p>
-        )}
+        {this.state.isOpen && <Diff path={path} {...bodies} />}
       </details>
     );
   }
 }
 
-function renderPlan(undo: UndoSummary) {
-  const { by, name, rewrites, samples, skips, steps } = undo;
-  const [moreSteps, moreSkips] = [steps.length - samples.length, countSkipped(undo) - skips.length];
+function renderPlan(run: UndoRun) {
+  const { name, undo } = run;
+  const { changes: steps, rewrites, skipped } = undo.plan;
+  const { by } = undo.change.first;
+  const [samples, skips] = [run.listSamples(), run.listSkips()];
+  const [moreSteps, moreSkips] = [steps.length - samples.length, skipped.length - skips.length];
   return (
     <>
       <p>
@@ -203,7 +172,7 @@ function renderPlan(undo: UndoSummary) {
           marks it as undone.
         </p>
       )}
-      {renderWarnings(undo)}
+      {renderWarnings(run)}
     </>
   );
 }
@@ -213,30 +182,31 @@ function renderPlan(undo: UndoSummary) {
  * @param revision Any write of the change.
  */
 export async function undoChange(shown: string, revision: number): Promise<void> {
-  const undo = await getJson<UndoSummary>(
-    `/$undo?path=${encodeURIComponent(shown)}&revision=${revision}`,
-  );
-  const { directory, rewrites, samples, steps } = undo;
-  if (undo.isTooLarge)
-    return notify(
-      `This change is too large for the page. Run "${formatUndoCommand(undo)}".`,
-      'bad',
-    );
-  const run = new UndoRun(undo);
+  const run = await (await loadOperations()).UndoRun.plan(shown, revision);
+  const { directory, plan } = run.undo;
+  const { changes: steps, rewrites } = plan;
   if (steps.length + rewrites.length === 0) {
-    const remainder = describeRemainder(undo, run);
+    const remainder = describeRemainder(run);
     return remainder.length === 0
       ? notify(`This change is already undone below ${formatPath(directory)}.`)
       : notify(['Nothing can be undone.', ...remainder].join(' '), 'bad');
   }
   await confirmAction({
-    title: `${undo.isUndo ? 'Take back the undo of' : 'Undo the change to'} ${formatCount(steps.length || rewrites.length, 'file')} below ${formatPath(directory)}?`,
-    body: renderPlan(undo),
-    action: undo.isUndo ? 'Redo' : 'Undo',
+    title: `${run.isUndo ? 'Take back the undo of' : 'Undo the change to'} ${formatCount(steps.length || rewrites.length, 'file')} below ${formatPath(directory)}?`,
+    body: renderPlan(run),
+    action: run.isUndo ? 'Redo' : 'Undo',
     isWide: true,
     run: (form, showProgress) => {
-      const excluded = new Set(samples.map(({ path }) => path).filter((path) => !form.has(path)));
-      return apply(undo, run, excluded, showProgress);
+      const excluded = new Set(
+        run
+          .listSamples()
+          .map(({ path }) => path)
+          .filter((path) => !form.has(path)),
+      );
+      return apply(run, excluded, showProgress);
     },
   });
+  run.close();
 }
+
+export const redoWarning = 'This change is itself an undo. Taking it back restores what it undid.';

@@ -1,6 +1,6 @@
 // The backup, memory, programs and clients of the Cluster page.
 import { formatByteSize, formatDuration } from '../../base/index.ts';
-import type { ClusterFacts } from '../../server/api/web/page-types/index.ts';
+import type { ClusterFacts } from '../client/cluster-facts.ts';
 import { formatCount, formatNumber } from '../format.ts';
 import { formatHolder } from './locks.tsx';
 import {

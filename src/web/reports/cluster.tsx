@@ -1,9 +1,6 @@
 import { formatDuration } from '../../base/index.ts';
-import type {
-  ClusterFacts,
-  MemberFacts,
-  TimelineEntry,
-} from '../../server/api/web/page-types/index.ts';
+import type { TimelineEntry } from '../../server/api/web/page-types/index.ts';
+import type { ClusterFacts, MemberFacts } from '../client/cluster-facts.ts';
 import { formatCount, formatMillis, formatNumber, formatTimeAgo } from '../format.ts';
 import type { Model } from '../model.ts';
 import { renderAccess } from './access-card.tsx';
@@ -26,7 +23,7 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
   if (cluster === null || now === null)
     return (
       <p class="blank" role="status">
-        Loading…
+        {model.statusError ?? 'Loading…'}
       </p>
     );
   const column = (name: 'commitMs' | 'commitP99Ms' | 'saveMs' | 'saveP99Ms') =>
@@ -39,7 +36,7 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
         <p>
           {describeLeader(model, nowMs)} {renderVerdict(cluster.judgement)}
           {cluster.changePending ? ' A membership change is in progress.' : ''}
-          {cluster.alarms.length === 0 && cluster.judgement !== null && ' No alarms.'}
+          {cluster.alarms.length === 0 && ' No alarms.'}
         </p>
         <Members model={model} nowMs={nowMs} />
       </section>
@@ -107,7 +104,6 @@ function describeLeader(
 }
 
 function renderVerdict(judgement: ClusterFacts['judgement']) {
-  if (judgement === null) return 'The health of the cluster is not known yet.';
   const { failureTolerance: count, verdict } = judgement;
   const tolerance = count === 0 ? 'no voter failure' : formatCount(count, 'voter failure');
   return (

@@ -1,8 +1,6 @@
 // The pages for all leases, and for the files of one.
-
 import type { ComponentChildren } from 'preact';
 import { formatDuration } from '../../base/index.ts';
-import type { LeaseRow, ReportName } from '../../server/api/web/page-types/index.ts';
 import { callApi } from '../api.ts';
 import { confirmAction } from '../editing/confirm.tsx';
 import { formatPath } from '../etcd-keys.ts';
@@ -20,6 +18,7 @@ import {
   renderSearch,
 } from './report-parts.tsx';
 import { toReportUrl } from './reports.ts';
+import type { LeaseRow, ReportName } from './types.ts';
 
 export const lockLists: [ReportName, string][] = [
   ['locks', 'Locks'],

@@ -1,32 +1,22 @@
 // Names the program behind a lock's entry. Only the program's own node knows it, so a report lacks it.
 import { Component } from 'preact';
-import { limits } from '../../base/index.ts';
-import { getJson } from '../api.ts';
+import { loadOperations } from '../load-operations.ts';
 
 /** Each request reaches every node, and a busy lock has new entries all the time. */
 const intervalMs = 1000;
-/** Keeps a request below the limit on its headers. */
-const queryLengthMax = 6000;
 
 const waiting = new Set<LockProgram>();
 let isLoading = false;
 
 async function loadWaiting(): Promise<void> {
   while (waiting.size > 0) {
-    const batch: LockProgram[] = [];
-    let query = '';
-    for (const one of waiting) {
-      const parameter = `&leased=${encodeURIComponent(one.props.path)}`;
-      if (query !== '' && query.length + parameter.length > queryLengthMax) break;
-      query += parameter;
-      waiting.delete(one);
-      if (batch.push(one) === limits.transactionOperationsMax) break;
-    }
+    const batch = [...waiting];
+    waiting.clear();
     // After a failure, the entry still shows its client's address.
-    const textByPath = await getJson<Record<string, string>>(`/$programs?${query.slice(1)}`).catch(
-      () => null,
-    );
-    for (const one of batch) one.setState({ text: textByPath?.[one.props.path] ?? '' });
+    const textByPath = await loadOperations()
+      .then(({ readHolderNames }) => readHolderNames(batch.map(({ props }) => props.path)))
+      .catch(() => null);
+    for (const one of batch) one.setState({ text: textByPath?.get(one.props.path) ?? '' });
     await new Promise((resolve) => setTimeout(resolve, intervalMs));
   }
   isLoading = false;

@@ -1,5 +1,5 @@
 // The pages for all locks and elections, and for the queue of one.
-import type { LockEntry, LockKind, LockRow } from '../../server/api/web/page-types/index.ts';
+
 import { RequestError, transact } from '../api.ts';
 import { confirmAction } from '../editing/confirm.tsx';
 import { formatEtcdKey } from '../etcd-keys.ts';
@@ -22,6 +22,7 @@ import {
   renderStatus,
 } from './report-parts.tsx';
 import { toReportUrl } from './reports.ts';
+import type { LockEntry, LockKind, LockRow } from './types.ts';
 
 const explanations: Record<LockKind, string> = {
   lock: 'The first entry holds the lock, and the others acquire it in this order.',

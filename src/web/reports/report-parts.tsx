@@ -1,16 +1,10 @@
 // The tables, search fields and labels that the Services, Locks and Cluster pages share.
-
 import type { ComponentChildren } from 'preact';
 import { formatDuration } from '../../base/index.ts';
-import type {
-  Report,
-  ReportName,
-  ReportQuery,
-  RowPage,
-} from '../../server/api/web/page-types/index.ts';
 import { formatNumber } from '../format.ts';
 import type { Model } from '../model.ts';
 import { type OpenReport, searchLengthMax, toReportUrl } from './reports.ts';
+import type { Report, ReportName, ReportQuery, RowPage } from './types.ts';
 
 export type PageContext = {
   readonly model: Model;

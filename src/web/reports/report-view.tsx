@@ -1,5 +1,4 @@
 import type { ComponentChildren } from 'preact';
-import type { ReportName } from '../../server/api/web/page-types/index.ts';
 import { isPlainClick } from '../link.tsx';
 import { renderCluster } from './cluster.tsx';
 import { renderLease, renderLeases } from './leases.tsx';
@@ -7,6 +6,7 @@ import { renderLock, renderLocks } from './locks.tsx';
 import type { PageContext, ReportOf } from './report-parts.tsx';
 import { reportPages } from './reports.ts';
 import { renderRoutes, renderService, renderServices } from './services.tsx';
+import type { ReportName } from './types.ts';
 import { renderUsage } from './usage.tsx';
 
 type Renderers = {

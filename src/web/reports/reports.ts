@@ -1,16 +1,14 @@
 // The URLs of the Services, Locks and Cluster pages, and the state of the page that is open.
-import type {
-  Report,
-  ReportName,
-  ReportQuery,
-  WebMessage,
-} from '../../server/api/web/page-types/index.ts';
+
+import { errorMessage, limits } from '../../base/index.ts';
+import { loadOperations, type Operations } from '../load-operations.ts';
+import { knownSession } from '../session.ts';
+import { Refresher } from './refresher.ts';
+import type { Report, ReportName, ReportQuery } from './types.ts';
 
 export type Section = 'services' | 'locks' | 'cluster';
 
 export const searchLengthMax = 100;
-/** The node closes the stream after a larger request. */
-const queryBytesMax = 5000;
 
 export const reportPages: Record<ReportName, { section: Section; url: string }> = {
   services: { section: 'services', url: '/$services/' },
@@ -53,15 +51,13 @@ export function parseReportUrl({ pathname, search }: Location | URL): ReportQuer
   ];
   const [, list, detail] = names.find(([segment]) => segment === first) ?? [];
   if (list === undefined || detail === undefined) return null;
-  const query = {
+  return {
     name: subject === '' ? list : detail,
     subject,
     search: (parameters.get('search') ?? instance).slice(0, searchLengthMax),
     status: parameters.get('status') ?? '',
     after: parameters.get('after') ?? '',
   };
-  const isTooLarge = new Blob([JSON.stringify(query)]).size > queryBytesMax;
-  return isTooLarge ? { name: list, subject: '', search: '', status: '', after: '' } : query;
 }
 
 function decodeOrKeep(text: string): string {
@@ -78,40 +74,79 @@ export class OpenReport {
   report: Report | null = null;
   /** The query that `report` answers. */
   answered: ReportQuery | null = null;
-  /** The reason why the node has stopped updating the report. */
+  /** Why the latest read has failed. */
   error: string | null = null;
-  #leftMs: Readonly<Record<number, number>> = {};
+  #leftMsByLease: ReadonlyMap<number, number> = new Map();
   #leftAtMs = 0;
 
+  #reader: ReturnType<Operations['openReportReader']> | null = null;
+  #isReadingTimes = false;
+  readonly #onChanged: () => void;
+  readonly #refresher = new Refresher(
+    () => this.#read(),
+    () => (this.query === null ? limits.webStatusIdleMs : limits.webReportMs),
+  );
+
+  constructor(onChanged: () => void) {
+    this.#onChanged = onChanged;
+  }
+
   open(query: ReportQuery | null): void {
-    if (!this.#isSamePage(query)) this.report = null;
+    if (!this.#isSamePage(query)) {
+      this.report = null;
+      this.#reader = null;
+    }
     this.query = query;
     this.error = null;
+    if (query !== null) this.#refresher.refresh();
+  }
+
+  /** Reads everything again, on a new connection. */
+  reload(): void {
+    this.#reader = null;
+    this.#refresher.refresh();
   }
 
   get isCurrent(): boolean {
     return this.report !== null && JSON.stringify(this.answered) === JSON.stringify(this.query);
   }
 
-  applyMessage(message: WebMessage, nowMs: number): void {
-    if (message.kind === 'report' && this.#isSamePage(message.query)) {
-      this.report = message.report;
-      this.answered = message.query;
-      this.error = null;
-    } else if (message.kind === 'refused' && message.list === null) {
-      this.report = null;
-      this.error = message.why;
-    } else if (message.kind === 'leaseTimes') {
-      this.#leftMs = message.leftMs;
-      this.#leftAtMs = nowMs;
-    } else if (message.kind === 'now' && !message.serves) {
-      this.report = null;
+  async #read(): Promise<void> {
+    if (this.query === null) return;
+    let reader = this.#reader;
+    try {
+      const [{ openReportReader }] = await Promise.all([loadOperations(), knownSession]);
+      const { query } = this;
+      if (query === null) return;
+      reader = this.#reader ??= openReportReader(query);
+      const report = await reader.read(query);
+      if (reader !== this.#reader) return;
+      Object.assign(this, { report, answered: query, error: null });
+      void this.#readTimes(reader, report);
+    } catch (error) {
+      if (reader !== this.#reader) return;
+      // Old rows must not pass for current ones.
+      Object.assign(this, { report: null, error: errorMessage(error) });
     }
+    this.#onChanged();
+  }
+
+  /** Only the leader knows them, so they must not delay the report. */
+  async #readTimes(
+    { readTimesLeft }: ReturnType<Operations['openReportReader']>,
+    report: Report,
+  ): Promise<void> {
+    if (this.#isReadingTimes) return;
+    this.#isReadingTimes = true;
+    this.#leftMsByLease = await readTimesLeft(report).catch(() => new Map());
+    this.#leftAtMs = performance.now();
+    this.#isReadingTimes = false;
+    this.#onChanged();
   }
 
   /** Returns the time until a lease expires unless it is renewed, or `null` if that is unknown. */
   getLeftMs(lease: number, nowMs: number): number | null {
-    const reportedMs = this.#leftMs[lease];
+    const reportedMs = this.#leftMsByLease.get(lease);
     if (reportedMs === undefined || reportedMs === 0) return reportedMs ?? null;
     const leftMs = reportedMs - Math.max(0, nowMs - this.#leftAtMs);
     // The lease may have been renewed since the node reported it.

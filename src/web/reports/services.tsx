@@ -1,10 +1,5 @@
 // The pages for services, the instances of one service, and routes.
-import type {
-  InstanceRow,
-  ReportName,
-  RouteRow,
-  ServiceRow,
-} from '../../server/api/web/page-types/index.ts';
+
 import { formatNumber } from '../format.ts';
 import { toUrl } from '../paths.ts';
 import {
@@ -19,6 +14,7 @@ import {
   renderTags,
 } from './report-parts.tsx';
 import { toReportUrl } from './reports.ts';
+import type { InstanceRow, ReportName, RouteRow, ServiceRow } from './types.ts';
 import { canSetWeight, renderWeightActions } from './weights.tsx';
 
 const lists: [ReportName, string][] = [

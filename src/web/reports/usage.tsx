@@ -6,7 +6,7 @@ import {
   getQuotaLevel,
   getQuotaShare,
 } from '../../core/health/index.ts';
-import type { UsageRow } from '../../server/api/web/page-types/index.ts';
+import type { UsageRow } from '../../operations/usage.ts';
 import { formatEtcdName } from '../etcd-keys.ts';
 import { formatNumber } from '../format.ts';
 import { ancestorPaths, baseName, isPath, toUrl } from '../paths.ts';

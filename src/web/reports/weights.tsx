@@ -1,10 +1,10 @@
 // Drains an instance or sets its weight. Both write the weight file, which heartbeats never touch.
 import { defaultWeight, weightFile, weightMax } from '../../core/services/index.ts';
-import type { InstanceRow, ServiceRow } from '../../server/api/web/page-types/index.ts';
 import { deleteFile, RequestError, writeFile } from '../api.ts';
 import { confirmAction } from '../editing/confirm.tsx';
 import { canWrite } from '../session.ts';
 import { renderAction } from './report-parts.tsx';
+import type { InstanceRow, ServiceRow } from './types.ts';
 
 export const canSetWeight = (service: string, instance: InstanceRow): boolean =>
   instance.status !== 'ignored' && canWrite(weightFile(service, instance.id));

@@ -1,4 +1,5 @@
-import type { Excerpt, FilePreview, PreviewPage } from '../../server/api/web/page-types/index.ts';
+import type { Excerpt } from '../../core/secrets/index.ts';
+import type { FilePreview, PreviewPage } from '../../server/api/web/page-types/index.ts';
 import { getJson } from '../api.ts';
 
 /** The pause after the visible rows have loaded, and after a failure. */

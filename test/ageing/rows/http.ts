@@ -1,8 +1,8 @@
 // The HTTP API, the catalog, the probes and the web view.
-import { dirname } from 'node:path';
+
 import { limits } from '../../../src/base/index.ts';
 import { del, put } from '../../../src/client/connect/index.ts';
-import { reportNames } from '../../../src/server/api/web/reports/types.ts';
+import { encodeClientHello, nativeProtocol } from '../../../src/protocol/native/index.ts';
 import type { Row } from '../support/run-row.ts';
 
 const catalogRoutes = `/v1/agent/self /v1/catalog/datacenters /v1/catalog/services /v1/catalog/service/NAME
@@ -10,8 +10,7 @@ const catalogRoutes = `/v1/agent/self /v1/catalog/datacenters /v1/catalog/servic
 const probes = '/livez /readyz /metrics';
 const etcdProbes = `${probes} /version /health /livez/serializable_read /readyz/linearizable_read
   /readyz/serializable_read /readyz/data_corruption /readyz/non_learner`;
-const webRoutes =
-  '/$file /$history /$change /$previews /$search /$directory /$changes /$undo /$replaced /$programs';
+const webRoutes = '/$file /$previews /$search /$directory /$lock-directories /$health';
 
 const split = (routes) => routes.split(/\s+/);
 const instance = { address: '127.0.0.1:1', static: true };
@@ -27,11 +26,6 @@ async function openPage(visitor, ...requests) {
   await socket.receive('welcome');
   return { ...socket, send };
 }
-
-const toReportRequest = (name, subject = '', search = '') => ({
-  kind: 'report',
-  query: { name, subject, search, status: '', after: '' },
-});
 
 export const httpRows: Record<string, Row> = {
   'write and read over HTTP': {
@@ -101,7 +95,7 @@ export const httpRows: Record<string, Row> = {
     },
   },
   "call the web view's routes": {
-    covers: { web: `${webRoutes} /$api /$offer /$web/` },
+    covers: { web: `${webRoutes} /$api  /$web/` },
     lanes: 1,
     count: 100,
     run: async (visitor, name, rig) => {
@@ -114,9 +108,8 @@ export const httpRows: Record<string, Row> = {
         for (const route of split(webRoutes))
           await visitor.http(
             'web',
-            `GET ${route}?path=${route === '/$undo' ? dirname(path) : path}&text=${name}&revision=${at}&min=${at}&max=${at}`,
+            `GET ${route}?path=${path}&text=${name}&revision=${at}&address=${name}`,
           );
-        await visitor.http('web', `POST /$offer?path=${path}`, { body: 'new' });
         for (const query of ['', '?plain']) await visitor.http('web', `GET /app/${name}/${query}`);
         await visitor.http('web', `GET /$web/${name}.js`, { statuses: [404] });
       } finally {
@@ -136,12 +129,31 @@ export const httpRows: Record<string, Row> = {
       );
       const lists = [`d/app/${name}`, `f${name}`];
       page.send({ kind: 'look', path: `/app/${name}` });
-      page.send(
-        toReportRequest(reportNames[name.slice(-8) % reportNames.length], '', name.slice(-50)),
-      );
+
       for (const list of lists) page.send({ kind: 'open', list });
       await Promise.all(lists.map((list) => page.receive(list)));
       for (const list of lists) page.send({ kind: 'close', list });
+    },
+  },
+  'connect as the client of a page': {
+    covers: { web: '/$client' },
+    modes: ['one connection'],
+    lanes: 1,
+    count: 100,
+    isOperator: true,
+    run: async (visitor, name) => {
+      const { ticket } = JSON.parse(await visitor.http('web', 'GET /$ticket'));
+      const socket = await visitor.openWebSocket('web', `/$client?ticket=${ticket}`);
+      socket.send(
+        encodeClientHello({
+          version: nativeProtocol.newest,
+          clusterName: null,
+          secret: '',
+          client: name,
+        }),
+      );
+      await socket.receive('doozer');
+      socket.close();
     },
   },
   'show a queue that is longer than a page': {
@@ -186,7 +198,6 @@ export const httpRows: Record<string, Row> = {
             { kind: 'cluster', on: true },
             ...['d/app', 'd/service', 'fone'].map((list) => ({ kind: 'open', list })),
           ),
-          ...reportNames.map((report) => openPage(visitor, toReportRequest(report))),
         ]);
       await visitor.keep('pages', openAll, (pages) => pages.map((page) => page.close()));
       const path = `/service/${name.slice(-60)}/one`;

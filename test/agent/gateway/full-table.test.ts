@@ -3,8 +3,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { startGateway } from '../../../src/agent/gateway/index.ts';
 import { limits, utf8 } from '../../../src/base/index.ts';
 import { ServiceTable, TableReloads } from '../../../src/core/services/index.ts';
-import { ServiceCache } from '../../../src/server/api/web/reports/service-cache.ts';
-import { FakeNode } from '../../server/api/rpc/support/fake-node.ts';
+import { ServiceFollower } from '../../../src/operations/services/follower.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { lineLogger } from '../../support/line-logger.ts';
 
@@ -84,17 +83,17 @@ test('a client, a gateway and the catalog of a node list the ignored instance @s
   await expect.poll(listAll).toEqual(['234', '234', '234']);
 });
 
-test('the web view lists the ignored instance', () => {
-  const node = new FakeNode();
-  const cache = new ServiceCache(null, { resize: () => {} });
-  const list = () => {
-    const scan = cache.update(node.view(), 0);
-    for (let step = scan.next(); ; step = scan.next())
-      if (step.done) return step.value.instances('web').map(({ id }) => id);
+test('the web view lists the ignored instance', async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const client = await nodes.client(await nodes.start('0', { dataDirectory: null }));
+  const follower = new ServiceFollower(client);
+  const list = async () => {
+    await follower.update(0);
+    return follower.table.instances('web').map(({ id }) => id);
   };
-  for (const id of [1, 2, 3, 4]) node.set(`/service/web/${id}`, toBody(id));
-  expect(list()).toEqual(['1', '2', '3']);
-  node.apply({ kind: 'delete', path: '/service/web/1', guard: -1 });
-  cache.tryRecordChange({ kind: 'delete', path: '/service/web/1' });
-  expect(list()).toEqual(['2', '3', '4']);
+  for (const id of [1, 2, 3, 4]) await client.set(`/service/web/${id}`, toBody(id));
+  expect(await list()).toEqual(['1', '2', '3']);
+  await client.delete('/service/web/1');
+  expect(await list()).toEqual(['2', '3', '4']);
 });

@@ -1,8 +1,10 @@
 // @slow
 // Plans from the part of the history that omits counters.
+
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
+import { planLines } from '../../operations/undo-lines.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
@@ -57,13 +59,9 @@ it('restores what the gaps do not affect, and names the counters that they do', 
   ]);
   const ofReset = await run(`undo --change ${reset} --dry-run`);
   expect(toPlan(ofReset)).toEqual(['skip /app/reset: it was changed']);
-  const url = `http://${daemon.webAddress}/$undo?path=/app&revision=${deleted.revision}`;
-  const { samples, skips, warnings } = await (await fetch(url)).json();
-  expect([...samples, ...skips].map(({ path }) => path)).toEqual([
-    '/app/old/text',
-    '/app/old/again',
-  ]);
-  expect(warnings).toEqual([expect.stringContaining('the history omits')]);
+  const { lines, plan } = await planLines(client, '/app', deleted.revision);
+  expect([lines, plan.skipped[0].file.path]).toEqual([['restore /app/old/text'], '/app/old/again']);
+  expect(plan.gapsEndRevision).toBeGreaterThan(0);
 
   const toState = await run(`undo /app --to ${before} --yes`);
   expect(toPlan(toState).sort()).toEqual([

@@ -1,9 +1,12 @@
 // @slow
 // A deletion that a busy counter has pushed out of the contiguous history, on a real node.
+
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
+import { describeChanges } from '../../../src/operations/history/changes.ts';
+import { readLatestChanges, readVersions } from '../../../src/operations/history/pages.ts';
 import { reachesBackTo } from '../../../src/operations/history/retained-history.ts';
 import {
   readMetric,
@@ -36,8 +39,7 @@ async function start() {
     await doozer(line.split(' '), terminal);
     return { output: terminal.output, errors: terminal.errors };
   }
-  const get = async (url: string) => (await fetch(`http://${daemon.webAddress}${url}`)).json();
-  return { client: await nodes.client(daemon), daemon, get, run };
+  return { client: await nodes.client(daemon), daemon, run };
 }
 
 it('lists a deletion behind the gaps, with its values, also after a restart', async () => {
@@ -89,13 +91,13 @@ it('lists a deletion behind the gaps, with its values, also after a restart', as
       '/config/0\n/config/1\n/config/2\n',
     );
 
-    const { entries, gapsThrough } = await node.get('/$history?path=/config');
+    const { entries, gapsThrough } = await readLatestChanges(node.client, '/config', {}, 25);
     expect([entries.length, gapsThrough > revision]).toEqual([6, true]);
-    expect(await node.get(`/$change?revision=${entries[0].revision}`)).toEqual({
-      before: Buffer.from(sampleValue(2)).toString('base64'),
+    expect(await readVersions(node.client, entries[0].path, entries[0].revision)).toEqual({
+      before: expect.toSatisfy((body) => Buffer.from(sampleValue(2)).equals(body)),
       after: null,
     });
-    const { changes } = await node.get(`/$changes?path=/config&min=1&max=${revision}`);
+    const { changes } = await describeChanges(node.client, '/config', { min: 1, max: revision });
     expect(changes).toMatchObject([{ isDeletion: true }]);
   }
 });

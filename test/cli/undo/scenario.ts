@@ -1,7 +1,10 @@
 // Runs random commands and undos of several clients on one machine, and predicts the result of each undo.
+
 import { expect } from 'vitest';
 import { formatChangeId } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
+import { describeAction } from '../../../src/core/undo/index.ts';
+import { planUndo } from '../../../src/operations/undo/one-change.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 /** `authors` are the commands whose result this is. The model never compares values to find them. */
@@ -295,10 +298,8 @@ export class Scenario {
     return notices;
   }
 
-  /** Checks that the node's plan is the command's, and applies it. Returns the skipped paths. */
-  async #undoOnWeb({ id, revision, writes }: Command): Promise<string[]> {
-    const request = async (url: string) =>
-      (await fetch(`http://${this.node.webAddress}${url}`)).json();
+  /** Checks that the page's plan is the command's, and applies it. Returns the skipped paths. */
+  async #undoOnWeb({ id, writes }: Command): Promise<string[]> {
     const { changes } = await this.worker.admin.history({
       glob: `${this.root}/**`,
       unit: 'revision',
@@ -306,33 +307,38 @@ export class Scenario {
       includesBodies: false,
     });
     const first = changes.find(({ source }) => source?.tag === id).revision;
-    const plan = await request(`/$undo?path=${this.root}&revision=${first}`);
+    const { bodies, change, plan } = await planUndo(this.worker, this.root, first);
+    const samples = plan.changes.map((file) => ({ ...file, action: describeAction(file) }));
+    const skips = plan.skipped.map(({ file, reason }) => ({ ...file, reason }));
+    const toText = (version) =>
+      version ? Buffer.from(bodies.get(version.body)).toString() : undefined;
 
-    const { errors, output } = await this.#runCli(`undo --change ${id} --dry-run --json`);
+    const { output } = await this.#runCli(`undo --change ${id} --dry-run --json`);
     const toLine = ({ action, path, reason }) => `${reason ?? action} ${path}`;
     const lines = (output.match(/.+/g) ?? []).map((text) => toLine(JSON.parse(text)));
-    expect([...plan.samples, ...plan.skips].map(toLine).sort()).toEqual(lines.sort());
-    expect(plan.warnings).toEqual(errors.match(/(?<=warning: ).*(?="\})/g) ?? []);
-    for (const { current, past, path } of [...plan.samples, ...plan.skips])
-      expect([current?.text, past?.text]).toEqual([
+    expect([...samples, ...skips].map(toLine).sort()).toEqual(lines.sort());
+    for (const { current, past, path } of [...samples, ...skips])
+      expect([toText(current), toText(past)]).toEqual([
         this.bodies[path],
         writes.get(path).before.body,
       ]);
 
-    const { files } = await request(
-      `/$replaced?path=${this.root}&sender=${plan.sender}&min=${first}&max=${revision}`,
-    );
-    for (const [source, current] of [...plan.steps, ...plan.rewrites]) {
-      const { bodyBase64, path } = files.find((file) => file.revision === source);
+    const undoId = formatChangeId(await this.worker.revision(), first);
+    for (const { current: now, past, path } of [
+      ...plan.listSteps().map(({ file }) => file),
+      ...plan.rewrites,
+    ]) {
+      const current = now?.revision ?? 0;
+      const bodyBase64 = past && Buffer.from(bodies.get(past.body)).toString('base64');
       const body = {
         compares: [{ compare: 'changed', path, revision: current }],
         ifTrue: [
           bodyBase64 === null ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
         ],
       };
-      await this.#postOnWeb(`action=undo&undoes=${plan.name}`, body, plan.undoId);
+      await this.#postOnWeb(`action=undo&undoes=${change.id}`, body, undoId);
     }
-    return plan.skips.map(({ path }) => path);
+    return skips.map(({ path }) => path);
   }
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
+import { previewBody } from '../../../src/core/secrets/excerpts.ts';
 import { maskSecrets, maskVersions } from '../../../src/core/secrets/index.ts';
-import { previewBody } from '../../../src/server/api/web/index.ts';
 
 const random = 'q7Zr2Lm9Xw4Tb8Kd1Vn6';
 

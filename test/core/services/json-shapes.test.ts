@@ -81,7 +81,6 @@ describe('arbitrary JSON', () => {
   it('in services and /ctl/node does not break the web view or the health report', async () => {
     const gallery = new LiveViewFixture();
     const page = gallery.page();
-    page.ask({ kind: 'report', query: { name: 'service', subject: 'web' } });
     page.ask({ kind: 'cluster', on: true });
     const names = ['addr', 'applied', 'hostname', 'version', 'state', 'writable'];
     const nodeFiles = [fakeId, otherId].flatMap((id) =>

@@ -89,13 +89,12 @@ export class ProbedNode {
       ...{ node, errors: server.errors, memory: server.memory, scheduler: server.scheduler },
       clock: server.environment.clock,
       health: () => server.health(),
-      queryHealth: async () => null,
       obstacles: () => server.obstacles(),
       address: this.#about.address,
       version: 'test',
       saveSeconds: null,
     });
-    const page = new FakePage(live, { node, scope: () => null, connections: () => [] });
+    const page = new FakePage(live, node);
     page.hello();
     live.start();
     live.stop();

@@ -5,7 +5,7 @@ import { textGenerator } from '../mutate.mjs';
 
 const { limits } = await load('base/index');
 const { compileGlob, parsePath } = await load('core/paths/index');
-const { PathFilter } = await load('server/api/web/path-filter');
+const { PathFilter } = await load('core/paths/path-filter');
 
 const isPath = (text) => text === '/' || /^(\/[\w.:@+=~,-]+)+$/.test(text);
 

@@ -17,6 +17,7 @@ import {
   closeCodes,
   LegacyConnection,
   NativeConnection,
+  type PageAccess,
   type PossibleNode,
   type Server,
   type Wire,
@@ -55,10 +56,11 @@ export class ClientConnections {
     socket: Duplex,
     head: Buffer,
     possibleNode: PossibleNode,
+    page?: PageAccess,
   ): void => {
     this.#webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
       const connection = new NativeConnection(
-        this.#deps,
+        { ...this.#deps, page },
         overWebSocket(webSocket, request.socket, possibleNode),
       );
       this.#track(connection, socket, webSocket);

@@ -8,6 +8,7 @@ export {
   authenticateRequest,
   extractSecret,
 } from './authentication.ts';
+export { ClientConnections } from './client-connections.ts';
 export type { ClientListenerDeps } from './client-listener.ts';
 export { ClientListener } from './client-listener.ts';
 export { ConnectionLimiter } from './connection-limiter.ts';

@@ -25,7 +25,7 @@ export { LargestUserFinder } from './common/largest-user/finder.ts';
 export { findFullestQuota, getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { submit } from './common/pending-requests.ts';
-export { readReplicaRecords } from './common/replica-records.ts';
+export { listExpectedReplicas, readReplicaRecords } from './common/replica-records.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
 export { MessageTimeout } from './flow/message-timeout.ts';
 export {
@@ -49,6 +49,6 @@ export {
 export type { MemberReport, NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
 export { classifyLease } from './native/inventory.ts';
-export type { NativeSession, NativeSink } from './native/session.ts';
+export type { NativeSession, NativeSink, PageAccess } from './native/session.ts';
 export type { HandshakeResult, ServerDeps } from './server.ts';
 export { Server } from './server.ts';

@@ -54,7 +54,7 @@ import { LegacySession, type LegacySink } from './legacy/session.ts';
 import { type ClientMemory, MemoryAccount } from './memory/account.ts';
 import { estimates } from './memory/estimates.ts';
 import { getLeaderAddress, type MemberReport, type NodeInfo } from './native/answers.ts';
-import { NativeSession, type NativeSink } from './native/session.ts';
+import { NativeSession, type NativeSink, type PageAccess } from './native/session.ts';
 
 export type ServerDeps = NodeAdmissionDeps & {
   readonly clock: Clock;
@@ -327,6 +327,7 @@ export class Server {
     address = '',
     memory?: ClientMemory,
     possibleNode: PossibleNode | null = null,
+    page?: PageAccess,
   ): HandshakeResult {
     const status = this.#deps.node.status();
     if (hello.version < nativeProtocol.oldest) {
@@ -341,7 +342,9 @@ export class Server {
         `This is cluster "${status.clusterName}", not "${hello.clusterName}"`,
       );
     }
-    const result = this.authenticate(hello.secret, address, hello.client);
+    const result: AuthResult | PendingAuth = page
+      ? { kind: 'accepted', permissions: page.permissions }
+      : this.authenticate(hello.secret, address, hello.client);
     if (result.kind === 'pending')
       return {
         ...rejectHandshake('ERR_OVERLOADED', 'The password is not verified yet'),
@@ -362,7 +365,7 @@ export class Server {
     if (result.kind === 'unverifiable')
       return rejectHandshake(result.error.code, result.error.message);
     const permissions =
-      result.kind === 'accepted' && hello.secret !== ''
+      result.kind === 'accepted' && (hello.secret !== '' || page)
         ? result.permissions
         : this.nodeAdmission.getPermissions(address, hello.client, possibleNode);
     const refusal = permissions.account?.checkConnection(memory);
@@ -413,6 +416,7 @@ export class Server {
         random,
         nodeInfo,
         sink,
+        page,
       }),
     };
   }

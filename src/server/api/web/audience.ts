@@ -7,10 +7,17 @@ import {
   must,
   nextRevision,
   noLease,
+  toBinaryString,
 } from '../../../base/index.ts';
 import { compileGlob, type Path, rootPath } from '../../../core/paths/index.ts';
-import type { Scan, View } from '../../../core/tree/index.ts';
-import { bodyLength, fileAt, isLoaded, leaseKey } from '../../../core/tree/index.ts';
+import {
+  bodyLength,
+  fileAt,
+  isLoaded,
+  leaseKey,
+  type Scan,
+  type View,
+} from '../../../core/tree/index.ts';
 import { formatClient } from '../../../protocol/native/index.ts';
 import {
   type Cancel,
@@ -22,7 +29,6 @@ import {
 import { classifyLease } from '../rpc/index.ts';
 import type { EtcdFacts, FileCard } from './messages.ts';
 import { type ListTotals, type LiveList, OpenLists } from './open-lists.ts';
-import type { OpenReports } from './reports/open-reports.ts';
 import type { ValueLoader } from './value-loader.ts';
 import { encodeWebMessage, type Viewer } from './viewer.ts';
 
@@ -36,7 +42,7 @@ const cardSteps = 16;
 export class ViewerGroup {
   readonly node: ClientNode;
   readonly lists: OpenLists;
-  readonly reports: OpenReports;
+
   readonly viewers = new Set<Viewer>();
   readonly #errors: InternalErrors;
   readonly #onTreeChanged: () => void;
@@ -57,7 +63,7 @@ export class ViewerGroup {
     listTotals: ListTotals,
     loadValues: ValueLoader,
     findEtcdFacts: (path: Path) => EtcdFacts | null,
-    reports: OpenReports,
+
     errors: InternalErrors,
     lane: Lane,
     onTreeChanged: () => void,
@@ -67,7 +73,7 @@ export class ViewerGroup {
     this.lists = new OpenLists(listTotals);
     this.#loadValues = loadValues;
     this.#findEtcdFacts = findEtcdFacts;
-    this.reports = reports;
+
     this.#errors = errors;
     this.#onTreeChanged = onTreeChanged;
   }
@@ -96,7 +102,6 @@ export class ViewerGroup {
   *#runUpdatePass(): Scan<void> {
     if (!this.node.isServing() || this.node.checkLocalRead(rootPath) !== null) return;
     this.#ensureTreeWatch();
-    this.reports.refreshMostOverdue();
     const lists = new Set(this.lists.all);
     yield* this.lists.forwardChangesToFilterLists();
     yield* this.#sendLists(lists);
@@ -114,7 +119,6 @@ export class ViewerGroup {
     this.#cancelWatch?.();
     this.#cancelWatch = null;
     this.#cancelUpdatePass?.();
-    this.reports.invalidate();
     this.#passStartedAtMs = null;
   }
 
@@ -186,7 +190,6 @@ export class ViewerGroup {
     if (this.#cancelWatch !== null) return;
     // Changes were not recorded while there was no watch.
     this.lists.invalidate();
-    this.reports.invalidate();
     this.#changedSelectedPaths.clear();
     for (const viewer of this.viewers) viewer.needsSelectedFileSent = viewer.selectedPath !== null;
     let isOver = false;
@@ -195,7 +198,6 @@ export class ViewerGroup {
         const { path, revision } = event;
         try {
           this.lists.recordChange(path, revision);
-          this.reports.recordServiceChange(event);
           this.#recordFileChange(path);
           this.#onTreeChanged();
         } catch (error) {
@@ -218,21 +220,6 @@ export class ViewerGroup {
       if (viewer.selectedPath === path) this.#changedSelectedPaths.add(path);
     }
   }
-}
-
-/** A safe number of arguments for one function call. */
-const chunkBytes = 8192;
-
-/**
- * Encodes each byte as one character, which takes about as much space in JSON as the bytes
- * themselves.
- */
-function toBinaryString(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += chunkBytes) {
-    text += String.fromCharCode(...bytes.subarray(at, at + chunkBytes));
-  }
-  return text;
 }
 
 /** Builds the details that a page shows for one file. */

@@ -1,23 +1,15 @@
-import { decodeUtf8, isVoter, listMembers } from '../../../base/index.ts';
-import { isUnresponsive, type Obstacle } from '../../../core/health/index.ts';
-import { nodeFile } from '../../../core/paths/index.ts';
-import { fileAt, type View } from '../../../core/tree/index.ts';
-import type { MemberHealth, NodeHealth } from '../../../protocol/native/index.ts';
+import { isVoter, listMembers } from '../../../base/index.ts';
+import type { Obstacle } from '../../../core/health/index.ts';
+import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus } from '../../node/index.ts';
-import type { MemberReport } from '../rpc/index.ts';
-import { toBackupFacts } from './backup-facts.ts';
-import type { ReportById } from './member-survey.ts';
-import type { ClusterFacts, LiveStatus, MemberFacts } from './messages.ts';
+import type { LiveStatus } from './messages.ts';
 import type { ClusterObservation } from './timeline.ts';
-import { judgeCluster } from './verdict.ts';
 
 /**
  * A voter that was heard from within this time counts as reachable. Without a leader, voters
  * contact each other more often than this.
  */
 const reachableWithinMs = 3000;
-/** The maximum displayed length of a member's self-reported host name and version. */
-const memberTextCharactersMax = 100;
 
 const rounded = (ms: number | null): number | null => (ms === null ? null : Math.round(ms));
 
@@ -60,50 +52,6 @@ export const isUrgentChange = (a: LiveStatus, b: LiveStatus): boolean =>
   a.obstacle?.name !== b.obstacle?.name ||
   a.serves !== b.serves ||
   a.term !== b.term;
-
-export function toClusterFacts(
-  status: NodeStatus,
-  view: View,
-  own: MemberReport,
-  others: ReportById,
-  isForOperator: boolean,
-): ClusterFacts {
-  const { alarms, judgement, leader } = judgeCluster(own, others, isForOperator);
-  const toMemberFacts = (member: MemberHealth): MemberFacts => {
-    const { id, address, part, slot, matchedIndex, silentMs } = member;
-    const readNodeFile = (name: string): string | null => {
-      const file = fileAt(view, nodeFile(id, name));
-      return file === null ? null : decodeUtf8(file.body.subarray(0, memberTextCharactersMax));
-    };
-    const isSilent = others.get(id) === null || (leader !== null && isUnresponsive(member, leader));
-    const hasLag = leader !== null && matchedIndex !== null && !isSilent;
-    return {
-      id,
-      address,
-      hostname: readNodeFile('hostname'),
-      version: readNodeFile('version'),
-      part: id === (leader?.nodeId ?? status.raft.leader) ? 'leader' : part,
-      slot,
-      isSilent,
-      lagEntries: hasLag ? Math.max(0, leader.commitIndex - matchedIndex) : null,
-      silentMs: leader === null ? null : silentMs,
-    };
-  };
-  return {
-    kind: 'cluster',
-    judgement,
-    members: (leader ?? own).members.map(toMemberFacts),
-    emptySlots: (leader ?? own).emptySlots,
-    changePending: own.changePending,
-    alarms,
-    uptimeMs: own.uptimeMs,
-    diskFreeBytes: own.diskFreeBytes,
-    dataBytes: own.dataBytes,
-    memory: status.memory,
-    disk: status.disk,
-    backup: toBackupFacts(own, status.hasBackup),
-  };
-}
 
 /** Every election passes through these states, and the timeline already records elections. */
 const electionAlarms: readonly string[] = ['no-leader', 'catching-up'];

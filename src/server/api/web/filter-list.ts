@@ -1,8 +1,7 @@
 import { limits } from '../../../base/index.ts';
-import { comparePaths, type Path } from '../../../core/paths/index.ts';
+import { comparePaths, type Path, type PathFilter } from '../../../core/paths/index.ts';
 import { bodyLength, type Scan, type View } from '../../../core/tree/index.ts';
 import type { ListChanges, Listing, RemainingRows } from './messages.ts';
-import type { PathFilter } from './path-filter.ts';
 import { RowWindow } from './row-window.ts';
 
 /**

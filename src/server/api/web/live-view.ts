@@ -1,22 +1,14 @@
 import { type HistogramView, type InternalErrors, limits } from '../../../base/index.ts';
-import { type Obstacle, shouldRankByMemory } from '../../../core/health/index.ts';
+import type { Obstacle } from '../../../core/health/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { NodeHealth } from '../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle, NodeStatus, Scheduler } from '../../node/index.ts';
-import type { MemberReport, MemoryAccount } from '../rpc/index.ts';
+import type { MemoryAccount } from '../rpc/index.ts';
 import { ViewerGroup } from './audience.ts';
 import { findEtcdFacts } from './etcd-facts.ts';
-import { isUrgentChange, toClusterFacts, toClusterObservation, toLiveStatus } from './facts.ts';
-import { MemberSurvey } from './member-survey.ts';
-import {
-  type ClusterFacts,
-  type LiveStatus,
-  parseWebRequest,
-  type WebRequest,
-} from './messages.ts';
+import { isUrgentChange, toClusterObservation, toLiveStatus } from './facts.ts';
+import { type LiveStatus, parseWebRequest, type WebRequest } from './messages.ts';
 import type { ListTotals } from './open-lists.ts';
-import type { ViewerAccess } from './reports/context.ts';
-import { OpenReports } from './reports/open-reports.ts';
 import { SampleRing } from './samples.ts';
 import { Timeline } from './timeline.ts';
 import { createValueLoader, type ValueLoader } from './value-loader.ts';
@@ -28,8 +20,7 @@ export type LiveViewDeps = {
   readonly errors: InternalErrors;
   readonly memory: MemoryAccount;
   readonly scheduler: Scheduler;
-  readonly health: (isForOperator?: boolean) => NodeHealth;
-  readonly queryHealth: (address: string) => Promise<MemberReport | null>;
+  readonly health: () => NodeHealth;
   readonly obstacles: () => readonly Obstacle[];
   readonly address: () => string;
   readonly version: string;
@@ -62,7 +53,6 @@ export class LiveView {
   readonly #listTotals: ListTotals;
   readonly #samples = new SampleRing();
   readonly #timeline: Timeline;
-  readonly #survey: MemberSurvey;
   #timer: Timer | null = null;
   #lastSentStatus: LiveStatus | null = null;
   #statusSentAtMs = 0;
@@ -75,11 +65,10 @@ export class LiveView {
 
   constructor(deps: LiveViewDeps) {
     this.#deps = deps;
-    // Pages share their lists and reports, so all of them count as one client.
+    // Pages share their lists, so all of them count as one client.
     const { results, streams } = deps.memory.open(null);
     this.#listTotals = { count: 0, memory: streams };
     this.loadValues = createValueLoader(deps, results);
-    this.#survey = new MemberSurvey(deps.clock, deps.queryHealth);
     this.#timeline = new Timeline(deps.clock.now());
   }
 
@@ -95,26 +84,25 @@ export class LiveView {
     for (const viewer of this.#viewers) viewer.closeStream('this node is shutting down');
   }
 
-  open(sink: WebSink, access: ViewerAccess): WebStream {
-    const { node } = access;
+  /** @param node Filtered by the page's permissions. */
+  open(sink: WebSink, node: ClientNode): WebStream {
     let audience = this.#viewerGroupByNode.get(node);
     if (audience === undefined) {
       const { errors, scheduler } = this.#deps;
-      const reports = this.#createReports(access);
+
       audience = new ViewerGroup(
         node,
         this.#listTotals,
         this.loadValues,
         (path) => findEtcdFacts(this.#deps.node.view(), path),
-        reports,
         errors,
         scheduler.createLane(),
         () => this.#requestPass(),
       );
       this.#viewerGroupByNode.set(node, audience);
     }
-    const { viewers, lists, reports } = audience;
-    const viewer = new Viewer(sink, lists, access.scope() === null);
+    const { viewers, lists } = audience;
+    const viewer = new Viewer(sink, lists);
     this.#viewers.add(viewer);
     viewers.add(viewer);
     if (this.#viewers.size === 1) this.#schedulePass(0);
@@ -123,41 +111,17 @@ export class LiveView {
         this.#deps.errors.runCatching(
           'web',
           'request',
-          () => this.#receive(viewer, reports, text),
+          () => this.#receive(viewer, text),
           () => viewer.closeStream('internal error'),
         ),
       onClosed: () => {
         viewer.closeAllLists();
-        reports.subscribe(viewer, null);
+
         this.#viewers.delete(viewer);
         viewers.delete(viewer);
         if (viewers.size === 0) this.#removeViewerGroup(node);
       },
     };
-  }
-
-  #createReports({ node, scope, connections, describeHolders }: ViewerAccess): OpenReports {
-    const { clock, errors, scheduler, node: unfiltered } = this.#deps;
-    const createContext = () => ({
-      view: node.view(),
-      state: unfiltered.view(),
-      scope: scope(),
-      connections,
-      isMemoryFullest: () => {
-        const { memory, disk } = unfiltered.status();
-        return shouldRankByMemory(memory, disk);
-      },
-    });
-    return new OpenReports({
-      node,
-      clock,
-      errors,
-      lane: scheduler.createLane(),
-      tableMemory: this.#deps.memory.serviceTables,
-      createContext,
-      describeHolders,
-      loadValues: this.loadValues,
-    });
   }
 
   /** Removes a group of pages with the same permissions once its last page has closed. */
@@ -166,14 +130,14 @@ export class LiveView {
     this.#viewerGroupByNode.delete(node);
   }
 
-  #receive(viewer: Viewer, reports: OpenReports, text: string): void {
+  #receive(viewer: Viewer, text: string): void {
     if (this.#isStopped) return;
     if (!viewer.allowRequest(this.#deps.clock.now()))
       return viewer.closeStream('too many requests');
     const request = parseWebRequest(text);
     if (request === null) viewer.refuse('Unknown request: reload the page');
     else if (request.kind === 'hello') this.#handleHello(viewer, request);
-    else if (viewer.hasSentHello) this.#serveRequest(viewer, reports, request);
+    else if (viewer.hasSentHello) this.#serveRequest(viewer, request);
     else viewer.refuse('The first request must be "hello"');
     viewer.flush();
   }
@@ -202,7 +166,7 @@ export class LiveView {
 
   #serveRequest(
     viewer: Viewer,
-    reports: OpenReports,
+
     request: Exclude<WebRequest, { kind: 'hello' }>,
   ): void {
     switch (request.kind) {
@@ -217,9 +181,7 @@ export class LiveView {
         viewer.selectedPath = request.path;
         viewer.needsSelectedFileSent = request.path !== null;
         return;
-      case 'report':
-        reports.subscribe(viewer, request.query);
-        return this.#requestPass();
+
       case 'cluster':
         viewer.showsCluster = request.on;
         viewer.needsClusterViewSent = request.on;
@@ -234,20 +196,8 @@ export class LiveView {
     if (!viewer.needsClusterViewSent || !viewer.hasCapacity || !node.isServing()) return;
     viewer.needsClusterViewSent = false;
     viewer.clusterViewSentAtMs = clock.now();
-    viewer.queueMessage(this.#clusterFacts(node.status(), viewer.isOperator));
     viewer.queueMessage(this.#encodeTimeline(clock.now()));
     viewer.queueMessage({ kind: 'samples', all: true, samples: this.#samples.all });
-  }
-
-  #clusterFacts(
-    status: NodeStatus,
-    isForOperator: boolean,
-    health = this.#deps.health(isForOperator),
-  ): ClusterFacts {
-    const { node, address } = this.#deps;
-    const { role, term, commitIndex } = status.raft;
-    const own = { ...health, nodeId: status.id, address: address(), role, term, commitIndex };
-    return toClusterFacts(status, node.view(), own, this.#survey.reports, isForOperator);
   }
 
   #encodeTimeline(atMs: number): string {
@@ -323,18 +273,15 @@ export class LiveView {
       if (viewer.hasSentHello && viewer.hasCapacity) viewer.queueMessage(message);
   }
 
-  /** Updates the cluster view: its status, timeline and charts. */
+  /** Updates the cluster view: its timeline and charts. */
   #updateClusterView(status: NodeStatus, atMs: number): void {
-    const { node, errors, health, saveSeconds } = this.#deps;
+    const { node, health, saveSeconds } = this.#deps;
     const isDue =
       atMs - this.#clusterUpdatedAtMs >= clusterIntervalMs || this.#clusterUpdatedAtMs === 0;
     const isSampled = atMs - this.#sampledAtMs >= sampleIntervalMs || this.#sampledAtMs === 0;
     if (!isDue && !isSampled) return;
     const nodeHealth = health();
-    const { addresses } = status.raft.membership;
-    const others =
-      this.#viewers.size === 0 ? [] : [...addresses].filter(([id]) => id !== status.id);
-    this.#survey.update(new Map(others), (error) => errors.report('web', error, 'survey'));
+
     const messages: string[] = [];
     if (this.#timeline.observe(toClusterObservation(status, nodeHealth), atMs))
       messages.push(this.#encodeTimeline(atMs));
@@ -348,17 +295,7 @@ export class LiveView {
     }
     if (isDue) this.#clusterUpdatedAtMs = atMs;
     if (this.#viewers.size === 0) return;
-    const facts = this.#clusterFacts(status, false, nodeHealth);
-    const alarmCount = facts.alarms.length;
-    // Only operators see the details of alarms.
-    const factsByRole = new Map<boolean, string>();
-    const encodeFacts = (isOperator: boolean): string => {
-      const encoded =
-        factsByRole.get(isOperator) ??
-        encodeWebMessage(isOperator ? this.#clusterFacts(status, true) : facts);
-      factsByRole.set(isOperator, encoded);
-      return encoded;
-    };
+    const alarmCount = nodeHealth.alarms.length;
     for (const viewer of this.#viewers) {
       if (!viewer.hasSentHello || !viewer.hasCapacity) continue;
       if (viewer.alarmCount !== alarmCount) viewer.queueMessage({ kind: 'alarms', alarmCount });
@@ -369,7 +306,6 @@ export class LiveView {
         continue;
       }
       for (const message of messages) viewer.queueMessage(message);
-      if (isDue) viewer.queueMessage(encodeFacts(viewer.isOperator));
     }
   }
 }

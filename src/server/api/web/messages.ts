@@ -1,15 +1,7 @@
 // The JSON messages between a page and its node.
-import { isRecord, limits } from '../../../base/index.ts';
+import { limits } from '../../../base/index.ts';
 import type { Obstacle } from '../../../core/health/index.ts';
-import { type Path, parsePath } from '../../../core/paths/index.ts';
-import type { BackupFacts } from './backup-facts.ts';
-import { PathFilter } from './path-filter.ts';
-import {
-  type LeaseTimesMessage,
-  type ReportMessage,
-  type ReportQuery,
-  reportNames,
-} from './reports/types.ts';
+import { type Path, PathFilter, parsePath } from '../../../core/paths/index.ts';
 
 /** A request from a page. `parseWebRequest` validates it. */
 export type WebRequest =
@@ -23,8 +15,6 @@ export type WebRequest =
   | { readonly kind: 'close'; readonly list: ListName }
   /** Subscribes to a file, or unsubscribes if `path` is `null`. */
   | { readonly kind: 'look'; readonly path: Path | null }
-  /** Subscribes to a report, or unsubscribes if `query` is `null`. */
-  | { readonly kind: 'report'; readonly query: ReportQuery | null }
   | { readonly kind: 'cluster'; readonly on: boolean };
 
 /**
@@ -59,12 +49,9 @@ export type WebMessage =
   | Listing
   | ListChanges
   | FileCard
-  | ClusterFacts
   | TimelineMessage
   | SamplesMessage
-  | ReportMessage
-  | LeaseTimesMessage
-  /** Sent to every page when the number changes. A stream starts with 0. */
+  /** The number of this node's own alarms, sent when it changes. A stream starts with 0. */
   | { readonly kind: 'alarms'; readonly alarmCount: number }
   /**
    * The request was invalid or exceeded a limit. `list` names the list that was not opened, if any.
@@ -177,44 +164,6 @@ export type FileCard = {
   };
 };
 
-export type ClusterFacts = {
-  readonly kind: 'cluster';
-  /** `null` while it depends on a member that has yet to respond. */
-  readonly judgement: {
-    readonly verdict: 'healthy' | 'degraded' | 'unhealthy';
-    readonly failureTolerance: number;
-  } | null;
-  readonly members: readonly MemberFacts[];
-  readonly emptySlots: readonly string[];
-  readonly changePending: boolean;
-  readonly alarms: readonly {
-    readonly name: string;
-    readonly cause: string;
-    readonly next: string;
-  }[];
-  readonly uptimeMs: number;
-  readonly diskFreeBytes: number | null;
-  readonly dataBytes: number | null;
-  readonly memory: { readonly usedBytes: number; readonly quotaBytes: number } | null;
-  readonly disk: { readonly usedBytes: number; readonly quotaBytes: number } | null;
-  readonly backup: BackupFacts;
-};
-
-export type MemberFacts = {
-  readonly id: string;
-  readonly address: string;
-  readonly hostname: string | null;
-  readonly version: string | null;
-  readonly part: 'leader' | 'voter' | 'spare' | 'parked';
-  readonly slot: string | null;
-  /** True if it does not respond to this node or to the leader. */
-  readonly isSilent: boolean;
-  /** The number of committed entries that the member is missing, or `null` if unknown. */
-  readonly lagEntries: number | null;
-  /** The time since the leader heard from the member, or `null` if unknown. */
-  readonly silentMs: number | null;
-};
-
 export type TimelineEntry = {
   readonly n: number;
   readonly what: 'leader' | 'members' | 'slot' | 'alarm';
@@ -288,26 +237,12 @@ export function parseWebRequest(text: string): WebRequest | null {
       const path = typeof fields['path'] === 'string' ? parsePath(fields['path']) : null;
       return path && { kind: 'look', path };
     }
-    case 'report': {
-      if (fields['query'] === null) return { kind: 'report', query: null };
-      const query = parseReportQuery(fields['query']);
-      return query && { kind: 'report', query };
-    }
+
     case 'cluster':
       return { kind: 'cluster', on: fields['on'] === true };
     default:
       return null;
   }
-}
-
-function parseReportQuery(value: unknown): ReportQuery | null {
-  if (!isRecord(value)) return null;
-  const { subject = '', search = '', status = '', after = '' } = value;
-  const name = reportNames.find((each) => each === value['name']);
-  const isValid = [subject, search, status, after].every((field) => typeof field === 'string');
-  return name !== undefined && isValid
-    ? ({ name, subject, search, status, after } as ReportQuery)
-    : null;
 }
 
 function parseJsonObject(text: string): Readonly<Record<string, unknown>> | null {
@@ -328,24 +263,3 @@ const toNonNegativeInteger = (value: unknown): number | null =>
   typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : null;
 
 const clamp = (value: number, max: number): number => Math.min(Math.max(1, value), max);
-
-export type HistoryEntry = {
-  readonly revision: number;
-  readonly path: string;
-  readonly kind: 'created' | 'changed' | 'deleted';
-  /** `null` if the author is unknown or is the cluster itself. */
-  readonly by: { readonly name: string; readonly address: string; readonly timeMs: number } | null;
-  /** True if the file was attached to a lease before this change. */
-  readonly wasLeased: boolean;
-};
-
-/** The changes in the revisions `from` to `to`, latest first. */
-export type HistoryPage = {
-  readonly entries: readonly HistoryEntry[];
-  readonly from: number;
-  readonly to: number;
-  /** True if this node retains nothing before `from`. */
-  readonly isOldest: boolean;
-  /** Up to this revision, the page omits counters and files with a lease. 0 if it omits nothing. */
-  readonly gapsThrough: number;
-};

@@ -32,7 +32,6 @@ type ListSubscription = {
 
 /** The subscriptions and pending output of one page. */
 export class Viewer {
-  readonly isOperator: boolean;
   readonly #sink: WebSink;
   readonly #sharedLists: OpenLists;
   readonly #subscriptionByListId = new Map<string, ListSubscription>();
@@ -57,8 +56,7 @@ export class Viewer {
   #rateWindowRequestCount = 0;
   #rateWindowStartMs = 0;
 
-  constructor(sink: WebSink, lists: OpenLists, isOperator = false) {
-    this.isOperator = isOperator;
+  constructor(sink: WebSink, lists: OpenLists) {
     this.#sink = sink;
     this.#sharedLists = lists;
   }

@@ -3,7 +3,6 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { Preconditions } from '../../../../src/server/api/http/preconditions.ts';
 import { FilterList } from '../../../../src/server/api/web/filter-list.ts';
-import { ServiceCache } from '../../../../src/server/api/web/reports/service-cache.ts';
 import { eventually } from '../../../support/until.ts';
 import { sendRequest } from '../http/support/request.ts';
 import { ServedNode } from './support/served.ts';
@@ -62,10 +61,7 @@ test('a page responds with 500 after an exception', async () => {
   expect((await fetch(`${at}/?plain`)).status).toBe(200);
 });
 
-test.each([
-  ['list', FilterList, { kind: 'open', list: 'f/**' }],
-  ['report', ServiceCache, { kind: 'report', query: { name: 'services' } }],
-])(
+test.each([['list', FilterList, { kind: 'open', list: 'f/**' }]])(
   'an exception in one %s of the web view does not affect the other lists',
   async (_, type, request) => {
     const { served, at } = await openWeb({ shouldRethrow: false });

@@ -137,20 +137,16 @@ test('truncates a long body', async () => {
   expect(page.last('file').file?.body).toHaveLength(limits.webBodyBytesMax);
 });
 
-test('sends the cluster view its members, timeline and two minutes of samples', async () => {
+test('sends the cluster view its timeline and two minutes of samples', async () => {
   const served = new LiveViewFixture();
   await served.pass(5000);
   for (let i = 0; i < 10; i++) served.node.set('/a', `${i}`);
   await served.pass(1000);
   const page = served.page();
   await served.pass(100);
-  expect(page.all('cluster')).toEqual([]);
+  expect(page.all('timeline')).toEqual([]);
   page.ask({ kind: 'cluster', on: true });
-  expect(page.last('cluster').judgement).toEqual({ verdict: 'degraded', failureTolerance: 0 });
-  expect(page.last('cluster').members).toMatchObject([
-    { id: 'AAAABBBBCCCCDDDD', part: 'leader', address: '127.0.0.1:8046' },
-    { id: 'BBBBCCCCDDDDEEEE', part: 'spare', address: '127.0.0.1:8047' },
-  ]);
+
   const samples = page.last('samples');
   expect(samples.all).toBe(true);
   expect(samples.samples.map(({ writes }) => writes)).toContain(10);
@@ -166,7 +162,7 @@ test('sends the cluster view its members, timeline and two minutes of samples', 
   page.forget();
   page.ask({ kind: 'cluster', on: false });
   await served.pass(3000);
-  expect(page.all('cluster').length + page.all('samples').length).toBe(0);
+  expect(page.all('samples').length).toBe(0);
 });
 
 test('never shows a diverged state', async () => {

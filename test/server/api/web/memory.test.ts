@@ -33,29 +33,22 @@ async function serveEvicted() {
   const put = (name: string, body: string) =>
     sendRequest(at('main'), `PUT /v1/tree/lock/${name}?length=1m`, { body });
   await put('a', 'first');
-  const { revision } = (await put('a', 'second')).json;
+  await put('a', 'second');
   await put('b', 'damaged');
   evictValues(node);
   const get = (path: string) => sendRequest(at('web'), `GET ${path}`);
   const open = (path: string) => new StreamClient(`http://127.0.0.1:${at('web').port}${path}`);
-  return { get, open, revision };
+  return { get, open };
 }
 
 test('the routes load evicted values, and a damaged one fails only its request', async () => {
-  const { get, revision } = await serveEvicted();
+  const { get } = await serveEvicted();
   expect(await get('/$file?path=/lock/b').then(({ status, text }) => [status, text])).toEqual([
     503,
     'bad checksum\n',
   ]);
   expect((await get('/$file?path=/lock/a')).json.file.body).toBe(btoa('second'));
-  expect((await get(`/$change?revision=${revision}`)).json).toEqual({
-    before: btoa('first'),
-    after: btoa('second'),
-  });
-  expect((await get('/$history?path=/lock/a')).json.entries).toMatchObject([
-    { kind: 'changed' },
-    { kind: 'created' },
-  ]);
+
   expect((await get('/$previews?path=/lock/a&path=/lock/b')).json.previews).toMatchObject([
     { excerpt: { text: 'second' } },
     { excerpt: { description: 'unreadable' } },
@@ -68,7 +61,7 @@ test('the routes load evicted values, and a damaged one fails only its request',
   expect((await get('/lock/?plain')).text).toContain('7 bytes');
 });
 
-test('a page shows evicted values in lists, files and locks', async () => {
+test('a page shows evicted values in lists and files', async () => {
   const page = (await serveEvicted()).open('/$live');
   await page.outcome();
   const ask = (request: object, kind: string) => {
@@ -86,10 +79,6 @@ test('a page shows evicted values in lists, files and locks', async () => {
   });
   expect(await ask({ kind: 'look', path: '/lock/a' }, 'file')).toMatchObject({
     file: { body: 'second' },
-  });
-  const rows = [{ holder: { value: 'second' } }, { holder: { value: '(unreadable)' } }];
-  expect(await ask({ kind: 'report', query: { name: 'locks' } }, 'report')).toMatchObject({
-    report: { page: { rows } },
   });
 });
 

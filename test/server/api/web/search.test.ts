@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { createPrng, utf8 } from '../../../../src/base/index.ts';
 import { displayedEtcdKeyToPath, etcdKeyToPath } from '../../../../src/core/paths/index.ts';
-import { PathFilter, previewBody, searchBody } from '../../../../src/server/api/web/index.ts';
+import { PathFilter } from '../../../../src/core/paths/path-filter.ts';
+import { previewBody, searchBody } from '../../../../src/core/secrets/excerpts.ts';
 import { bulkRoutes } from '../../../../src/server/api/web/listener/bulk-routes.ts';
 import { formatEtcdKey } from '../../../../src/web/etcd-keys.ts';
 import { LiveViewFixture } from './support/page.ts';

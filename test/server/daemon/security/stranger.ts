@@ -20,8 +20,6 @@ import { requestRules } from '../../../../src/server/api/rpc/native/request-rule
 import { bulkRoutes } from '../../../../src/server/api/web/listener/bulk-routes.ts';
 import { consoleApiPath } from '../../../../src/server/api/web/listener/console-api.ts';
 import { fileRoutes } from '../../../../src/server/api/web/listener/file-routes.ts';
-import { offerPath, programsPath } from '../../../../src/server/api/web/listener/program-routes.ts';
-import { undoRoutes } from '../../../../src/server/api/web/listener/undo-routes.ts';
 import { livePath } from '../../../../src/server/api/web/listener/web-view-sockets.ts';
 import { GrpcClient } from '../../api/etcd/support.ts';
 import { longTimeouts } from '../support/test-nodes.ts';
@@ -82,13 +80,12 @@ function listHttpLines(): string[] {
   const catalog = [...catalogRoutes.keys()].map(
     (path) => `GET ${path.replace('NAME', 'web').replace('STATE', 'any')}`,
   );
-  const web = [fileRoutes, bulkRoutes, undoRoutes].flatMap((table) => [...table.keys()]);
+  const web = [fileRoutes, bulkRoutes].flatMap((table) => [...table.keys()]);
   return [
     ...api,
     ...api.map((line) => line.replace(' ', ` ${consoleApiPath}`)),
     ...catalog,
-    ...[...web, programsPath].map((path) => `GET ${path}?path=/dir/file&text=nar`),
-    `POST ${offerPath}?path=/dir/file`,
+    ...[...web, '/$health'].map((path) => `GET ${path}?path=/dir/file&text=nar`),
     ...['/', '/?plain', '/$ticket', '/$cluster', '/metrics', '/version', '/health']
       .concat('/livez?verbose', '/readyz?verbose')
       .map((path) => `GET ${path}`),
@@ -205,7 +202,7 @@ export function listAttempts(ports: Ports): Map<string, Attempt> {
     for (const line of listHttpLines())
       attempts.set(`${port} ${line}`, () => sendHttp(ports[port], caFile, line));
   }
-  for (const path of [livePath, '/$events/'])
+  for (const path of [livePath, '/$client', '/$events/'])
     attempts.set(`stream ${path}`, () => openStream(ports.web, ports.caFile, path));
   for (const verb of Object.keys(doozerVerbs))
     attempts.set(`legacy ${verb}`, () => sendLegacy(ports, verb));

@@ -21,13 +21,14 @@ import {
 import type { Connection, ConnectionUsage, Wire } from '../connections.ts';
 import { FlowControl } from '../flow/flow-control.ts';
 import type { Server } from '../server.ts';
-import type { NativeSession } from './session.ts';
+import type { NativeSession, PageAccess } from './session.ts';
 import { estimateReply } from './sizes.ts';
 
 export type NativeConnectionDeps = {
   readonly server: Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'notReadyReason'>;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly page?: PageAccess | undefined;
   /** Overrides the default limit in tests. */
   readonly partialMessageTimeoutMs?: number | undefined;
 };
@@ -209,6 +210,7 @@ export class NativeConnection implements Connection {
       this.#wire.address,
       this.#flow.memory,
       this.#wire.possibleNode ?? { certificate: null, proof: 'notExpected' },
+      this.#deps.page,
     );
     this.#handshakeTimer.cancel();
     this.#isVerifyingPassword = opened.session === null && opened.wait !== undefined;

@@ -5,7 +5,13 @@ import {
   internalError,
   type LeaseId,
 } from '../../../../base/index.ts';
-import { compileGlob, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
+import {
+  compileGlob,
+  type Glob,
+  type Path,
+  parsePath,
+  rootPath,
+} from '../../../../core/paths/index.ts';
 import {
   type CursorCache,
   type Event,
@@ -19,6 +25,7 @@ import type { NativeReply, NativeRequest } from '../../../../protocol/native/ind
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
 import { UnacceptedWriteError } from '../account-limits/refusal.ts';
 import { candidateName, joinRequirementText, type NodeAdmission } from '../auth/node-admission.ts';
+import type { ClientPermissions } from '../auth/permissions.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { AbandonableWait, ClientConnection, Responder } from '../common/client-connection.ts';
 import {
@@ -72,6 +79,13 @@ export type NativeSink = {
   readonly announcesShutdown?: boolean;
 };
 
+/** A session of the web view. Its permissions come from a ticket, and it reads this node's own state. */
+export type PageAccess = {
+  readonly permissions: ClientPermissions;
+  /** Returns the refusal of a request that the web port does not serve. */
+  readonly checkRequest: (request: NativeRequest) => ClusterError | null;
+};
+
 export type NativeSessionDeps = RelayDeps &
   LocalRequestDeps &
   ConfigRequestDeps & {
@@ -88,6 +102,7 @@ export type NativeSessionDeps = RelayDeps &
     readonly clock: Clock;
     readonly random: Random;
     readonly sink: NativeSink;
+    readonly page?: PageAccess | undefined;
   };
 
 type OpenWait = { readonly request: NativeRequest; readonly wait: AbandonableWait };
@@ -188,7 +203,7 @@ export class NativeSession implements Responder<NativeRequest> {
     if (!this.client.node.isServing() && requestRules[request.kind].needsTree) {
       return this.onError(request, divergedError());
     }
-    const refusal = checkPermission(request, this.client);
+    const refusal = this.#deps.page?.checkRequest(request) ?? checkPermission(request, this.client);
     if (refusal !== null) return this.onError(request, refusal);
     switch (request.kind) {
       case 'get':
@@ -204,7 +219,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'usage':
       case 'members':
       case 'rev':
-        readAt(this, request, null);
+        this.#readAt(request, null);
         return;
       case 'set':
       case 'delete':
@@ -331,11 +346,24 @@ export class NativeSession implements Responder<NativeRequest> {
     const { rev, least } = request;
     if (least === null) {
       if (rev !== null && this.client.hasUnconfirmedPermissions) return this.#hold(request);
-      return this.#registerWait(request, readAt(this, request, rev));
+      return this.#registerWait(request, this.#readAt(request, rev));
     }
     if (rev === null) return this.#readLocally(request, least);
     const message = `Cannot read both at revision ${rev} and at ${least} or later: specify only one`;
     this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
+  }
+
+  /** A page needs no read barrier, so that it also works on a node without a leader. */
+  #readAt(request: NativeRequest, rev: number | null): AbandonableWait | null {
+    const { client } = this;
+    const isLocal =
+      this.#deps.page !== undefined &&
+      rev === null &&
+      !client.hasUnconfirmedPermissions &&
+      client.node.checkLocalRead(rootPath) === null;
+    if (!isLocal) return readAt(this, request, rev);
+    this.onRead(request, client.node.view());
+    return null;
   }
 
   #readLocally(request: ReadRequest, minRevision: number): void {
@@ -358,7 +386,7 @@ export class NativeSession implements Responder<NativeRequest> {
     const glob = checkGlob(request.glob, this.client.limits);
     if (glob instanceof ClusterError) return this.onError(request, glob);
     if (request.kind === 'walk') this.#read(request);
-    else readAt(this, request, null);
+    else this.#readAt(request, null);
   }
 
   #write(request: WriteRequest): void {

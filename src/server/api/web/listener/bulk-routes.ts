@@ -6,8 +6,10 @@ import {
   controlDirectory,
   isBelow,
   type Path,
+  PathFilter,
   rootPath,
 } from '../../../../core/paths/index.ts';
+import { type Excerpt, previewBody, searchBody } from '../../../../core/secrets/index.ts';
 import {
   bodyLength,
   type File,
@@ -18,16 +20,7 @@ import {
 } from '../../../../core/tree/index.ts';
 import { Problem } from '../../http/index.ts';
 import { estimates } from '../../rpc/index.ts';
-import {
-  type Excerpt,
-  type FilePage,
-  type FilePreview,
-  PathFilter,
-  type PreviewPage,
-  previewBody,
-  type SearchPage,
-  searchBody,
-} from '../index.ts';
+import type { FilePage, FilePreview, PreviewPage, SearchPage } from '../index.ts';
 import {
   type JsonRoute,
   notInHistory,

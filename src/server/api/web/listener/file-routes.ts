@@ -1,18 +1,11 @@
-// The routes from which the web view reads whole files and their history. They read this node's state,
+// The routes from which the web view reads whole files and finds locks. They read this node's state,
 // filtered by the client's permissions, and may change in any release.
 import { limits, must, noLease } from '../../../../base/index.ts';
 import { compileGlob, rootPath } from '../../../../core/paths/index.ts';
 import { fileAt, listMatches, type Scan, scanEach } from '../../../../core/tree/index.ts';
 import { formatClient } from '../../../../protocol/native/index.ts';
-import { scanFileChange, scanHistory } from '../index.ts';
-import {
-  type JsonRoute,
-  notInHistory,
-  type RouteRequest,
-  readPath,
-  readRevision,
-  toJson,
-} from './json-route.ts';
+import { scanLockDirectories } from '../index.ts';
+import { type JsonRoute, type RouteRequest, readPath, toJson } from './json-route.ts';
 import type { ScanResult } from './scan-response.ts';
 
 /** The number of paths that the confirmation of a recursive deletion lists. */
@@ -44,31 +37,14 @@ function* readFile({ node, query }: RouteRequest): Scan<ScanResult> {
   return toJson(() => ({ revision, file: null, below }));
 }
 
-function* readHistory({ node, query }: RouteRequest): Scan<ScanResult> {
-  const page = yield* scanHistory(node, readPath(query), {
-    min: readRevision(query, 'min', 1),
-    max: readRevision(query, 'max', Number.MAX_SAFE_INTEGER),
-  });
-  return toJson(() => page);
+function* readLockDirectories({ node, listLeases }: RouteRequest): Scan<ScanResult> {
+  const directories = yield* scanLockDirectories({ leases: listLeases() }, node.view());
+  return toJson(() => directories);
 }
 
-/** Returns a file's body before and after the change at a revision. */
-function* readChange({ node, query }: RouteRequest): Scan<ScanResult> {
-  const revision = readRevision(query, 'revision');
-  const change = yield* scanFileChange(node, revision);
-  if (change === null) throw notInHistory(revision);
-  const { after, before } = change;
-  return toJson(
-    (bodies) => ({ before: before && bodies[0], after: after && bodies.at(-1) }),
-    [before, after].filter((file) => file !== null),
-  );
-}
-
-/** Enough for a page of history. */
 const workingBytes = 16 * 1024;
 
 export const fileRoutes: ReadonlyMap<string, JsonRoute> = new Map([
   ['/$file', { scan: readFile, workingBytes }],
-  ['/$history', { scan: readHistory, workingBytes }],
-  ['/$change', { scan: readChange, workingBytes }],
+  ['/$lock-directories', { scan: readLockDirectories, workingBytes }],
 ]);

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { limits } from '../../../../base/index.ts';
 import { type Path, parsePath } from '../../../../core/paths/index.ts';
-import type { File } from '../../../../core/tree/index.ts';
+import type { File, TreeState } from '../../../../core/tree/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
 import { Problem, parseTarget } from '../../http/index.ts';
 import type { ResponseScan, Server } from '../../rpc/index.ts';
@@ -13,6 +13,8 @@ export type RouteRequest = {
   /** Filtered by the client's permissions. */
   readonly node: ClientNode;
   readonly query: URLSearchParams;
+  /** Not filtered. */
+  readonly listLeases: () => TreeState['leases'];
   readonly findEtcdRevision: (readablePath: Path) => number | null;
 };
 
@@ -67,6 +69,7 @@ export function serveJsonRoute(
     route.scan({
       node,
       query: new URLSearchParams(parseTarget(request).query),
+      listLeases: () => server.node.view().leases,
       findEtcdRevision: (path) => findEtcdFacts(server.node.view(), path)?.modRevision ?? null,
     });
   respondWithScan(server, response, { headers, workingBytes: route.workingBytes, scan });

@@ -24,20 +24,26 @@ import {
 } from '../../../../io/system/index.ts';
 import type { NodeStatus } from '../../../node/index.ts';
 import { getHostRefusal, type HostRules, parseTarget } from '../../http/index.ts';
-import type { Metrics } from '../../listeners/index.ts';
 import {
   authenticateMetricsRequest,
   authenticateRequest,
+  ClientConnections,
   ConnectionLimiter,
   certificateRequiredMessage,
   createHttpServer,
   getRequestPath,
   ListenerPort,
   type ListenerTls,
+  type Metrics,
   type RequestHandler,
 } from '../../listeners/index.ts';
-import { type ClientPermissions, estimates, type Server } from '../../rpc/index.ts';
-import { LiveView, toSessionFacts } from '../index.ts';
+import {
+  type ClientPermissions,
+  estimates,
+  listExpectedReplicas,
+  type Server,
+} from '../../rpc/index.ts';
+import { checkPageRequest, HealthRelay, LiveView, toSessionFacts } from '../index.ts';
 import { AccountSockets } from './account-sockets.ts';
 import { Assets, assetsPath } from './assets.ts';
 import { bulkRoutes } from './bulk-routes.ts';
@@ -45,11 +51,9 @@ import { ConsoleApi, consoleApiPath } from './console-api.ts';
 import { fileRoutes } from './file-routes.ts';
 import { serveJsonRoute } from './json-route.ts';
 import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
-import { offerPath, programsPath, serveProgramRoute } from './program-routes.ts';
 import { respondWithScan, type ScanResult } from './scan-response.ts';
 import { renderShell, shellHeaders } from './shell.ts';
 import { TicketStore } from './ticket-store.ts';
-import { undoRoutes } from './undo-routes.ts';
 import { WebViewSockets } from './web-view-sockets.ts';
 
 export type WebListenerDeps = {
@@ -81,6 +85,8 @@ const namesMax = 1000;
 const viewPattern = /^\/\$(?:cluster$|usage$|routes$|locks$|leases$|services(?=\/|$))/;
 /** Issues the ticket for a page's stream. */
 const ticketPath = '/$ticket';
+/** `?address=` names another member or a replica. */
+const healthPath = '/$health';
 
 /**
  * Serves the web view: a live view of the tree and the cluster as this node sees them. The port is
@@ -98,6 +104,8 @@ export class WebListener {
   readonly #tickets: TicketStore;
   readonly #accountSockets: AccountSockets;
   readonly #liveView: LiveView;
+  readonly #healthRelay: HealthRelay;
+  readonly #clients: ClientConnections;
   readonly #sockets: WebViewSockets;
   readonly #consoleApi: ConsoleApi | null;
 
@@ -113,14 +121,27 @@ export class WebListener {
       node: server.node,
       clock,
       errors,
-      health: (isForOperator) => server.health(isForOperator),
-      queryHealth: (address) => server.queryHealth(address),
+      health: () => server.health(),
       obstacles: () => server.obstacles(),
       address: deps.nodeAddress,
       version: server.version,
       saveSeconds: deps.saveSeconds ?? null,
     });
+    this.#healthRelay = new HealthRelay({
+      clock,
+      wallClockMs: () => server.host?.wallClockMs() ?? null,
+      listAddresses: () => listOtherNodes(server),
+      queryHealth: (address) => server.queryHealth(address),
+    });
+    this.#clients = new ClientConnections(deps);
+    const { allowsEditing = false } = deps;
     this.#sockets = new WebViewSockets({
+      serveClient: (upgrade, permissions) =>
+        this.#clients.handleUpgrade(
+          ...upgrade,
+          { certificate: null, proof: 'notExpected' },
+          { permissions, checkRequest: (request) => checkPageRequest(request, allowsEditing) },
+        ),
       server,
       clock,
       liveView: this.#liveView,
@@ -130,7 +151,7 @@ export class WebListener {
       limiter,
       tls,
     });
-    const { allowsEditing = false } = deps;
+
     const admitClient = (socket: Socket) => this.#port.admitClient(socket);
     this.#consoleApi = allowsEditing
       ? new ConsoleApi({ server, clock, hostRules: this.#hostRules, admitClient })
@@ -139,10 +160,8 @@ export class WebListener {
       clock,
       memory: server.memory,
       errors,
-      findApiHandler: (path) => {
-        if (this.#isOffer(path)) return (request, response) => this.#handlePage(request, response);
-        return path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined;
-      },
+      findApiHandler: (path) =>
+        path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined,
       upgradeHandlerByPath: new Map(),
       findPageUpgradeHandler: this.#sockets.findUpgradeHandler,
       getNotReadyReason: (excluded) => deps.server.notReadyReason(excluded),
@@ -161,6 +180,7 @@ export class WebListener {
       tls,
       getConnectionUsage: null,
       getAccountName: (socket) =>
+        this.#clients.connections.get(socket)?.usage.client?.author.name ||
         this.#accountSockets.getAccountName(socket) ||
         (this.#consoleApi?.getClientName(socket) ?? ''),
     });
@@ -200,17 +220,12 @@ export class WebListener {
     return { hosts: allowedHosts, isOnLoopback: isLoopback(getAddressHost(address)) };
   }
 
-  /** An offer is the page's only request with a body, apart from its writes. */
-  #isOffer(path: string): boolean {
-    return path === offerPath && this.#consoleApi !== null;
-  }
-
   #handlePage(request: IncomingMessage, response: ServerResponse): void {
     const refusal = this.#getHostRefusal(request);
     if (refusal !== null) return sendText(response, 403, `${refusal}\n`);
     const path = getRequestPath(request);
     const handler = this.#findHandler(path, request);
-    const methods = this.#isOffer(path) ? ['POST'] : ['GET', 'HEAD'];
+    const methods = ['GET', 'HEAD'];
     if (!methods.includes(request.method ?? '')) {
       response.setHeader('allow', methods.join(', '));
       sendText(response, 405, '');
@@ -260,11 +275,11 @@ export class WebListener {
       return this.#withAuthentication((_, response, permissions) =>
         this.#sendTicket(response, permissions),
       );
-    if (path === programsPath || this.#isOffer(path))
+    if (path === healthPath)
       return this.#withAuthentication((request, response, permissions) =>
-        serveProgramRoute(this.#deps.server, request, response, permissions),
+        this.#relayHealth(request, response, permissions),
       );
-    const route = fileRoutes.get(path) ?? bulkRoutes.get(path) ?? undoRoutes.get(path);
+    const route = fileRoutes.get(path) ?? bulkRoutes.get(path);
     if (route !== undefined) {
       return this.#withAuthentication((request, response, { node }) =>
         serveJsonRoute(this.#deps.server, node, route, request, response),
@@ -286,6 +301,23 @@ export class WebListener {
     return this.#withAuthenticationUnlessEditable((request, response) =>
       this.#sendShell(request, response, path),
     );
+  }
+
+  #relayHealth(
+    request: IncomingMessage,
+    response: ServerResponse,
+    { operatorNode }: ClientPermissions,
+  ): void {
+    const address = new URLSearchParams(parseTarget(request).query).get('address') ?? '';
+    this.#healthRelay
+      .query(address, operatorNode !== null)
+      .then((relayed) =>
+        sendText(response, 200, `${JSON.stringify(relayed)}\n`, 'application/json'),
+      )
+      .catch((error: unknown) => {
+        this.#deps.server.errors.report('web', error, 'health');
+        response.destroy();
+      });
   }
 
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
@@ -398,4 +430,11 @@ function toPageMembers(status: NodeStatus): PageMember[] {
     address,
     role: isVoter(membership, id) ? 'voter' : 'spare',
   }));
+}
+
+function listOtherNodes(server: Server): string[] {
+  const { members, replicas } = server.health();
+  return [...members, ...(replicas ?? []), ...listExpectedReplicas(server.node.view())].map(
+    ({ address }) => address,
+  );
 }

@@ -4,10 +4,9 @@ import type { Duplex } from 'node:stream';
 import { type RawData, type WebSocket, WebSocketServer } from 'ws';
 import { limits, unmapIpv4Address } from '../../../../base/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
-import { describeHolders, toHolderQuery } from '../../../../protocol/native/index.ts';
 import { getSocketMemory } from '../../http/index.ts';
-import type { ConnectionLimiter } from '../../listeners/index.ts';
 import {
+  type ConnectionLimiter,
   certificateRequiredMessage,
   extractSecret,
   type ListenerTls,
@@ -28,12 +27,19 @@ export type WebViewSocketsDeps = {
   readonly isHostAllowed: (request: IncomingMessage) => boolean;
   readonly limiter: ConnectionLimiter;
   readonly tls: ListenerTls | null;
+  /** Takes over an upgrade to the native protocol. */
+  readonly serveClient: (
+    upgrade: Parameters<UpgradeHandler>,
+    permissions: ClientPermissions,
+  ) => void;
 };
 
 /**
  * The path of the live page's stream, followed by the path prefix of the legacy doozerd streams.
  */
 export const livePath = '/$live';
+/** The native protocol, for the operations that a page runs as a client. */
+const clientPath = '/$client';
 const legacyPathPrefix = '/$events/';
 
 const goingAway = 1001;
@@ -64,6 +70,7 @@ export class WebViewSockets {
 
   /** Returns the upgrade handler for `path`, if there is one. */
   readonly findUpgradeHandler = (path: string): UpgradeHandler | undefined => {
+    if (path === clientPath) return this.#upgradeClient;
     if (path === livePath) {
       return this.#createUpgradeHandler(0, (socket, sink, permissions) =>
         this.#serveLive(socket, sink, permissions),
@@ -86,6 +93,32 @@ export class WebViewSockets {
     }
   }
 
+  /** Only a ticket opens it: a browser would add a cached password to the request of any site. */
+  readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
+    if (!this.#admit(request, socket, false)) return;
+    const permissions = this.#redeemTicket(request);
+    if (permissions === null) rejectSocket(socket, '401 Unauthorized');
+    else this.#deps.serveClient([request, socket, head], permissions);
+  };
+
+  /** Rejects the socket and returns false, unless its certificate, its host name and the limits allow it. */
+  #admit(request: IncomingMessage, socket: Duplex, isFull: boolean): boolean {
+    const { isHostAllowed, limiter, tls } = this.#deps;
+    if (tls?.clientsCertified === true && !tls.certificates.admitsClient(request.socket))
+      rejectSocket(socket, `403 ${certificateRequiredMessage}`);
+    else if (!isHostAllowed(request)) rejectSocket(socket, '403 Forbidden');
+    else if (isFull || limiter.admitClient(request.socket) !== null)
+      rejectSocket(socket, '503 Service Unavailable');
+    else return true;
+    return false;
+  }
+
+  #redeemTicket({ url = '' }: IncomingMessage): ClientPermissions | null {
+    const ticket = new URLSearchParams(url.split('?', 2)[1] ?? '').get('ticket');
+    const holder = ticket === null ? null : this.#deps.tickets.redeem(ticket);
+    return holder?.getAccessError() === null ? holder : null;
+  }
+
   /**
    * Creates an upgrade handler that checks limits and credentials. `excess` is the number of
    * streams by which this one would exceed its limit. `isValid` runs only for authorised clients.
@@ -96,15 +129,8 @@ export class WebViewSockets {
     isValid = () => true,
   ): UpgradeHandler {
     return (request, socket, head) => {
-      const { limiter, tls } = this.#deps;
       const isFull = excess > 0 || this.#openSockets.size >= limits.webViewsMax;
-      if (tls?.clientsCertified === true && !tls.certificates.admitsClient(request.socket)) {
-        rejectSocket(socket, `403 ${certificateRequiredMessage}`);
-      } else if (!this.#deps.isHostAllowed(request)) {
-        rejectSocket(socket, '403 Forbidden');
-      } else if (isFull || limiter.admitClient(request.socket) !== null) {
-        rejectSocket(socket, '503 Service Unavailable');
-      } else {
+      if (this.#admit(request, socket, isFull)) {
         this.#authenticate(request, socket, (permissions) => {
           if (!isValid()) return rejectSocket(socket, '400 Bad Request');
           const refusal = this.#deps.accountSockets.admit(request.socket, permissions);
@@ -131,11 +157,9 @@ export class WebViewSockets {
     socket: Duplex,
     onAuthenticated: (permissions: ClientPermissions) => void,
   ): void {
-    const { server, tickets, clock } = this.#deps;
-    const query = new URLSearchParams((request.url ?? '').split('?', 2)[1] ?? '');
-    const ticket = query.get('ticket');
-    const holder = ticket === null ? null : tickets.redeem(ticket);
-    if (holder !== null && holder.getAccessError() === null) return onAuthenticated(holder);
+    const { server, clock } = this.#deps;
+    const holder = this.#redeemTicket(request);
+    if (holder !== null) return onAuthenticated(holder);
     if (!server.requiresSecret) return onAuthenticated(server.anonymousPermissions);
     const secret = extractSecret(server, request);
     if (secret === '') return rejectSocket(socket, '401 Unauthorized');
@@ -188,25 +212,7 @@ export class WebViewSockets {
   }
 
   #serveLive(webSocket: WebSocket, sink: WebSink, permissions: ClientPermissions): void {
-    const { liveView, server } = this.#deps;
-    const { node, scope } = permissions;
-    const describe = async (paths: readonly string[]) => {
-      const client = server.createClient(permissions, () => {}, '');
-      const survey = server.configSurveyor.survey(client, toHolderQuery(paths));
-      return describeHolders(await survey.finally(() => client.close()));
-    };
-    const connections = function* () {
-      for (const port of server.clientPorts)
-        for (const { report } of port.listOpenConnections()) yield report;
-    };
-    // All operators share their reports, which must not depend on the first one keeping its role.
-    const sharedScope = scope() === null ? () => null : scope;
-    const stream = liveView.open(sink, {
-      node,
-      scope: sharedScope,
-      connections,
-      describeHolders: describe,
-    });
+    const stream = this.#deps.liveView.open(sink, permissions.node);
     webSocket.once('close', () => stream.onClosed());
     webSocket.on('message', (data: RawData, isBinary) => {
       if (isBinary || !(data instanceof Buffer))

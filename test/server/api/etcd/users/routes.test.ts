@@ -1,6 +1,7 @@
 // @slow
 // Sends every request of the overload drill, none of which names a key that `alice` may access. Each
 // test lists the requests that are not denied.
+
 import { on, once } from 'node:events';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -23,7 +24,7 @@ import {
   encodeRequests,
   nativeProtocol,
 } from '../../../../../src/protocol/native/index.ts';
-import { reportNames } from '../../../../../src/server/api/web/index.ts';
+import { fetchReport, reportNames } from '../../../../web/page-client.ts';
 import { bytes, EtcdNode } from '../support.ts';
 import { enableAuth } from './support.ts';
 
@@ -185,17 +186,13 @@ describe.for([
   });
 
   it('sees no other data in the pages of the web view', async () => {
-    const changes = ['change', 'changes', 'undo', 'replaced'].flatMap((route) =>
-      Array.from({ length: revision }, (_, i) => [
-        `GET /$${route}?path=/&min=1&max=${i + 1}&revision=${i + 1}`,
-      ]),
-    );
+    
     const headers = { 'doozer-console': '1', authorization: `Bearer ${secret}` };
     expect(
-      await listAllowedRoutes(node.daemon.webAddress, [...webRoutes, ...changes], headers),
+      await listAllowedRoutes(node.daemon.webAddress, webRoutes, headers),
     ).toEqual(
       words(
-        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change /$changes /$undo /$replaced /$directory /$previews /$search')}`,
+        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file  /$lock-directories /$health /$directory /$previews /$search')}`,
       ),
     );
   });
@@ -214,10 +211,10 @@ describe.for([
     socket.send('{"kind":"hello"}');
     socket.send('{"kind":"open","list":"d/etcd/app","pages":1}');
     await readUntil('a=');
-    for (const name of reportNames) {
-      socket.send(JSON.stringify({ kind: 'report', query: { name } }));
-      await readUntil(`"name":"${name}"`);
-    }
+    for (const name of reportNames)
+      expect(
+        JSON.stringify(await fetchReport(node.daemon.webAddress, { name }, basic)),
+      ).not.toMatch(leak);
   });
 
   it('cannot open a peer link', async () => {

@@ -2,11 +2,12 @@
 
 import { request } from 'node:http';
 import { connect } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { limits } from '../../../../../src/base/index.ts';
-import { del } from '../../../../../src/client/connect/index.ts';
+import { readLatestChanges, readVersions } from '../../../../../src/operations/history/pages.ts';
 import { until } from '../../../../support/until.ts';
+import { openPageClient } from '../../../../web/page-client.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { basic } from '../../listeners/support/web.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
@@ -17,6 +18,12 @@ afterEach(() => testNodes.end());
 const fromConsole = { 'doozer-console': '1' };
 const secrets = { rw: 'the-secret', ro: 'read-only' };
 const bearer = (secret: string) => ({ ...fromConsole, authorization: `Bearer ${secret}` });
+
+async function connectPage(node, secret) {
+  const { client } = await openPageClient(node.webAddress, bearer(secret));
+  onTestFinished(() => client.close());
+  return client;
+}
 
 async function start(options = {}) {
   const node = await testNodes.start('0', {
@@ -46,10 +53,15 @@ test('without --web-edit, the port accepts no write and protects the page itself
   const { client, send, put, get } = await start({ secrets });
   expect(await put(bearer(secrets.rw))).toBe(405);
   expect((await send('PUT', '/v1/tree/a', bearer(secrets.rw))).status).toBe(405);
-  expect((await send('POST', '/$offer?path=/a', bearer(secrets.rw))).status).toBe(405);
-  expect((await get('/$programs?path=/a&revision=1', bearer(secrets.ro))).programs).toEqual([]);
   expect(await client.get('/a')).toBeNull();
-  for (const path of ['/', '/$web/main.js', '/$ticket', '/$history?path=/', '/$file?path=/']) {
+  for (const path of [
+    '/',
+    '/$web/main.js',
+    '/$ticket',
+    '/$lock-directories',
+    '/$health',
+    '/$file?path=/',
+  ]) {
     const { status, headers } = await send('GET', path, fromConsole);
     expect([status, headers['www-authenticate']]).toEqual([401, expect.stringMatching(/^Basic/)]);
   }
@@ -75,7 +87,7 @@ test('rejects writes from other sites and under unknown host names, and forbids 
   expect(await client.get('/a')).toBeNull();
   const preflight = await send('OPTIONS', '/$api/v1/tree/a', { origin: 'https://app.example' });
   expect(preflight.headers['access-control-allow-origin']).toBeUndefined();
-  expect((await send('GET', '/$history?path=/', { host: 'rebound.example' })).status).toBe(403);
+  expect((await send('GET', '/$health', { host: 'rebound.example' })).status).toBe(403);
   const { headers } = await send('GET', '/');
   expect(headers['content-security-policy']).toContain("frame-ancestors 'none'");
   const proxied = { host: 'doozer.example', origin: 'https://doozer.example' };
@@ -86,7 +98,7 @@ test("a write needs the user's own secret, and only the empty page is public", a
   const { send, put } = await start({ webEdit: true, secrets, clusterName: 'confidential' });
   const page = await send('GET', '/');
   expect([page.status, page.text.includes('confidential')]).toEqual([200, false]);
-  for (const path of ['/?plain', '/$ticket', '/$file?path=/', '/$change?revision=1'])
+  for (const path of ['/?plain', '/$ticket', '/$file?path=/', '/$health'])
     expect((await send('GET', path)).status, path).toBe(401);
   const cached = await send('PUT', '/$api/v1/tree/a', { ...fromConsole, ...basic(secrets.rw) });
   expect([cached.status, cached.headers['www-authenticate']]).toEqual([
@@ -97,31 +109,8 @@ test("a write needs the user's own secret, and only the empty page is public", a
   expect(await put({ ...bearer(secrets.rw), host: 'any.example' })).toBe(201);
 });
 
-test('an offer needs the console, a known host name and a value that could be stored', async () => {
-  const { node, send } = await start({ webEdit: true });
-  for (const [method, path] of [
-    ['POST', '/$offer?path=/a'],
-    ['GET', '/$programs?path=/a&revision=1'],
-  ]) {
-    expect((await send(method, path, fromConsole)).status).toBe(200);
-    expect((await send(method, path.replace('/a', 'a'), fromConsole)).status).toBe(400);
-    for (const headers of [
-      {},
-      { ...fromConsole, 'sec-fetch-site': 'same-site' },
-      { ...fromConsole, host: 'rebound.example' },
-    ])
-      expect((await send(method, path, headers)).status, JSON.stringify(headers)).toBe(403);
-  }
-  const offer = async (length) => {
-    const init = { method: 'POST', headers: fromConsole, body: new Uint8Array(length) };
-    return (await fetch(`http://${node.webAddress}/$offer?path=/a`, init)).status;
-  };
-  expect(await offer(limits.valueBytesMax)).toBe(200);
-  expect(await offer(limits.valueBytesMax + 1)).toBe(413);
-});
-
 test("the programs' answers follow the user's permissions", async () => {
-  const { client, node, send, get } = await start({ webEdit: true, secrets });
+  const { client, node } = await start({ webEdit: true, secrets });
   await client.set(
     '/ctl/access/app',
     accessFile({ write: ['/shop/workers'], read: ['/shop/workers'] }, 'app.one'),
@@ -129,34 +118,22 @@ test("the programs' answers follow the user's permissions", async () => {
   );
   const revision = await client.set('/shop/workers', '4', -1);
   await client.config('/shop', z.object({ workers: z.number('a private reason') }));
-  const list = `/$programs?path=/shop/workers&revision=${revision}`;
-  await until(async () => (await get(list, bearer(secrets.ro))).programs.length === 1);
-  const offer = (secret, path = '/shop/workers') =>
-    send('POST', `/$offer?path=${path}`, bearer(secret));
-
-  expect((await offer(secrets.rw)).text).toContain('a private reason');
-  const { text } = await offer('app.one');
-  expect(JSON.parse(text).objection).toBe('1 of 1 program rejects it');
-  expect(text).not.toContain('a private reason');
-  expect((await offer(secrets.ro)).status).toBe(403);
-  expect((await offer('app.one', '/shop/other')).status).toBe(403);
-  const offerFiles = (files) =>
-    fetch(`http://${node.webAddress}/$offer`, {
-      method: 'POST',
-      headers: bearer('app.one'),
-      body: JSON.stringify({ files }),
+  const offer = async (secret, path = '/shop/workers') =>
+    (await connectPage(node, secret)).admin.surveyConfig({
+      files: [{ path, body: null }],
+      isOffer: true,
+      revision,
+      waitMs: 30_000,
     });
-  const deletion = { path: '/shop/workers', bodyBase64: null };
-  expect(await (await offerFiles([deletion])).text()).toContain('1 of 1 program rejects it');
-  expect((await offerFiles([deletion, { ...deletion, path: '/shop/other' }])).status).toBe(403);
-  for (const files of [null, [null], [{ path: '/shop/workers' }], [{ ...deletion, path: 'a' }]])
-    expect((await offerFiles(files)).status).toBe(400);
-  expect((await send('GET', list.replace('workers', 'other'), bearer('app.one'))).status).toBe(403);
-  expect((await send('GET', list, fromConsole)).status).toBe(401);
+  await until(async () => (await offer(secrets.rw)).programs.length === 1);
+  expect((await offer(secrets.rw)).programs[0].problem).toContain('a private reason');
+  expect((await offer('app.one')).programs).toMatchObject([{ verdict: 'rejects', problem: null }]);
+  await expect(offer(secrets.ro)).rejects.toThrow('permission denied');
+  await expect(offer('app.one', '/shop/other')).rejects.toThrow('permission denied');
 });
 
 test('the history is paged, says where it ends, and omits unreadable files @slow', async () => {
-  const { client, send, get } = await start({ secrets });
+  const { client, get, node } = await start({ secrets });
   await client.set('/ctl/access/app', accessFile({ read: ['/d/open'] }, 'app.one'), -1);
   const hidden = await client.set('/d/hidden', 'private', -1);
   await client.set('/dd', 'a sibling with the same prefix', -1);
@@ -164,28 +141,30 @@ test('the history is paged, says where it ends, and omits unreadable files @slow
   for (let i = 0; i <= limits.webPastEvents; i++)
     revisions.unshift(await client.set('/d/open', String(i), -1));
   const app = bearer('app.one');
-  const first = await get('/$history?path=/d', app);
-  const second = await get(`/$history?path=/d&max=${first.from - 1}`, app);
+  const [page, operator] = [
+    await connectPage(node, 'app.one'),
+    await connectPage(node, secrets.rw),
+  ];
+  const read = (range, reader = page) =>
+    readLatestChanges(reader, '/d', range, limits.webPastEvents);
+  const first = await read({});
+  const second = await read({ max: first.from - 1 });
   expect([first.isOldest, second.isOldest]).toEqual([false, true]);
   expect([...first.entries, ...second.entries].map((each) => each.revision)).toEqual(revisions);
   expect(second.entries).toMatchObject([{ kind: 'created', by: { name: 'operator' } }]);
-  const all = await get(`/$history?path=/d&max=${first.from - 1}`, bearer(secrets.rw));
+  const all = await read({ max: first.from - 1 }, operator);
   expect(all.entries.map((each) => each.path)).toEqual(['/d/open', '/d/hidden']);
-  expect((await get(`/$history?path=/d&min=${first.to + 1}`, app)).entries).toEqual([]);
+  expect((await read({ min: first.to + 1 })).entries).toEqual([]);
 
-  expect(await get(`/$change?revision=${revisions.at(-2)}`, app)).toEqual({
-    before: btoa('0'),
-    after: btoa('1'),
-  });
-  expect((await send('GET', `/$change?revision=${hidden}`, app)).status).toBe(410);
+  const { before, after } = await readVersions(page, '/d/open', revisions.at(-2));
+  expect([...before, ...after]).toEqual([...Buffer.from('01')]);
+  await expect(readVersions(page, '/d/hidden', hidden)).rejects.toThrow('permission denied');
   expect((await get('/$file?path=/d/hidden', app)).file).toBeNull();
   expect((await get('/$file?path=/d', app)).below.paths).toEqual(['/d/open']);
-  for (const bad of ['/$change', '/$change?revision=-1', '/$history?path=/*', '/$file?path=a'])
-    expect((await send('GET', bad, app)).status, bad).toBe(400);
 });
 
 test('the routes for many values need a secret, and omit unreadable files @slow', async () => {
-  const { client, get, send } = await start({ secrets });
+  const { client, send } = await start({ secrets });
   await client.set('/ctl/access/app', accessFile({ read: ['/d/*n-open'] }, 'app.one'), -1);
   const expectFiltered = async (url: string) => {
     expect((await send('GET', url)).status, url).toBe(401);
@@ -194,22 +173,17 @@ test('the routes for many values need a secret, and omit unreadable files @slow'
     expect(text.match(/\/d\/[\w-]+/g), url).toEqual(['/d/an-open']);
   };
   await client.set('/d/hidden', 'needle', -1);
-  const after = await client.set('/d/an-open', 'needle', -1);
+  await client.set('/d/an-open', 'needle', -1);
   await expectFiltered('/$previews?path=/d/hidden&path=/d/an-open');
   await expectFiltered('/$search?text=needle');
   await expectFiltered('/$directory?path=/');
-  const { revision } = await client.transact({ ifTrue: [del('/d/hidden'), del('/d/an-open')] });
-  await expectFiltered(`/$undo?path=/d&revision=${revision}`);
-  const { sender } = await get(`/$undo?path=/d&revision=${revision}`, bearer('app.one'));
-  await expectFiltered(`/$replaced?path=/d&sender=${sender}&min=${after + 1}&max=${revision}`);
+
   for (const [url, status] of [
     ['/$previews?path=a', 400],
     ['/$search', 400],
     [`/$search?text=${'x'.repeat(201)}`, 400],
     ['/$search?text=x&after=*', 400],
     ['/$directory?path=/&revision=999999', 410],
-    ['/$undo?path=/&revision=9999999999999999', 410],
-    [`/$undo?path=/&revision=${revision - 1}`, 410],
   ])
     expect((await send('GET', url, bearer('app.one'))).status, url).toBe(status);
 });
@@ -235,7 +209,7 @@ test('reads values in bounded pages, and a directory at one revision', async () 
 test('serves the longest path, and answers pipelined requests in order', async () => {
   const { node, client, send } = await start();
   const longest = '/'.padEnd(limits.pathBytesMax, 'a');
-  for (const route of ['/$file', '/$history'])
+  for (const route of ['/$file', '/$directory'])
     expect((await send('GET', `${route}?path=${longest}`)).status, route).toBe(200);
 
   for (const name of ['a', 'b']) await client.set(`/${name}`, name, -1);

@@ -10,6 +10,7 @@ import { Assets } from '../../../../../src/server/api/web/listener/assets.ts';
 import { TicketStore } from '../../../../../src/server/api/web/listener/ticket-store.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { until } from '../../../../support/until.ts';
+import { fetchReport } from '../../../../web/page-client.ts';
 import { nextAccepted, upgradeTo } from '../../listeners/support/raw.ts';
 import { ServedNode } from '../../listeners/support/served.ts';
 import { basic, openWeb, StreamClient } from '../../listeners/support/web.ts';
@@ -163,17 +164,8 @@ test('shows only the services that the secret may read', async () => {
     node.set(`/service/${name}/a`, '{"address":"10.0.0.1:80","static":true}');
   }
   node.set('/ctl/access/app', accessFile({ read: ['/service/web/*'] }, 'app.one'));
-  const ticket = await ticketFrom(at, basic('app.one'));
-  const page = new StreamClient(`${at}/$live?ticket=${ticket}`);
-  await page.outcome();
-  page.ask({ kind: 'hello', from: null, cluster: null });
-  page.ask({ kind: 'report', query: { name: 'services' } });
-  await page.got(({ kind }) => kind === 'report');
-  node.set('/service/api/b', '{"address":"10.0.0.2:80","static":true}');
-  node.set('/service/web/b', '{"address":"10.0.0.2:80","static":true}');
-  await page.got((frame) => JSON.stringify(frame).includes('"states":{"passing":2}'));
-  const reports = page.frames.filter(({ kind }) => kind === 'report');
-  expect(JSON.stringify(reports)).not.toMatch(/api|zoo/);
+  const { page } = await fetchReport(new URL(at).host, { name: 'services' }, basic('app.one'));
+  expect(page.rows).toMatchObject([{ name: 'web' }]);
 });
 
 test('expires tickets after ten seconds, and evicts the oldest at the limit', async () => {

@@ -3,9 +3,12 @@ import type { Host } from '../../../../../src/io/interfaces/index.ts';
 import { getNodeHealth } from '../../../../../src/server/api/rpc/common/health.ts';
 import { listObstacles } from '../../../../../src/server/api/rpc/common/obstacles.ts';
 import { MemoryAccount } from '../../../../../src/server/api/rpc/memory/account.ts';
-import type { WebMessage } from '../../../../../src/server/api/web/index.ts';
-import { LiveView, type WebSink, type WebStream } from '../../../../../src/server/api/web/index.ts';
-import type { ViewerAccess } from '../../../../../src/server/api/web/reports/context.ts';
+import {
+  LiveView,
+  type WebMessage,
+  type WebSink,
+  type WebStream,
+} from '../../../../../src/server/api/web/index.ts';
 import { Scheduler } from '../../../../../src/server/node/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
 import { strictErrors } from '../../../../support/internal-errors.ts';
@@ -26,7 +29,7 @@ export class FakePage {
   frameBytes = 0;
   closedFor: string | null = null;
 
-  constructor(live: LiveView, access: ViewerAccess) {
+  constructor(live: LiveView, node: FakeNode) {
     const sink: WebSink = {
       send: (frame) => {
         this.frames += 1;
@@ -40,7 +43,7 @@ export class FakePage {
         this.closedFor = reason;
       },
     };
-    this.stream = live.open(sink, access);
+    this.stream = live.open(sink, node);
   }
 
   ask(request: object): void {
@@ -87,7 +90,6 @@ export class LiveViewFixture {
       node: this.node,
       clock: this.clock,
       health: (isForOperator) => getNodeHealth(this.node, host, new Map(), isForOperator),
-      queryHealth: async () => null,
       obstacles: () => listObstacles(this.node, null),
       address: () => '127.0.0.1:8046',
       version: 'test',
@@ -97,11 +99,7 @@ export class LiveViewFixture {
   }
 
   page(from: number | null = null, cluster: string | null = null): FakePage {
-    const page = new FakePage(this.live, {
-      node: this.node,
-      scope: () => null,
-      connections: () => [],
-    });
+    const page = new FakePage(this.live, this.node);
     page.hello(from, cluster);
     return page;
   }

@@ -1,0 +1,162 @@
+// Reads the history of a path backwards, a page at a time.
+import { limits, must } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { isAtOrBelow, type Path } from '../../core/paths/index.ts';
+import type { PastChange } from '../../protocol/native/index.ts';
+import { ignoreErrors, OperationError } from '../errors.ts';
+import { isClusterPath } from '../files/listing.ts';
+import { findWrittenBodies } from './older-changes.ts';
+
+export type HistoryEntry = {
+  readonly revision: number;
+  readonly path: string;
+  readonly kind: 'created' | 'changed' | 'deleted';
+  /** `null` if the author is unknown or is the cluster itself. */
+  readonly by: { readonly name: string; readonly address: string; readonly timeMs: number } | null;
+  /** True if the file was attached to a lease before this change. */
+  readonly wasLeased: boolean;
+};
+
+/** The changes in the revisions `from` to `to`, latest first. */
+export type HistoryPage = {
+  readonly entries: readonly HistoryEntry[];
+  readonly from: number;
+  readonly to: number;
+  /** True if this node retains nothing before `from`. */
+  readonly isOldest: boolean;
+  /** Up to this revision, the page omits counters and files with a lease. 0 if it omits nothing. */
+  readonly gapsThrough: number;
+};
+
+export type RevisionRange = { readonly min: number; readonly max: number };
+
+/** Each further window of revisions is this many times as wide as the one before. */
+const windowGrowth = 8;
+
+export const toPrefixGlob = (path: string): string => `${path.slice(0, limits.pathBytesMax - 2)}**`;
+
+/**
+ * Visits the retained writes in a range until `visit` returns false. Returns the revision from which on it
+ * skipped only what the gaps omit, and the end of those gaps.
+ */
+export async function visitWrites(
+  { admin }: Client,
+  glob: string,
+  { max, min }: RevisionRange,
+  visit: (record: PastChange) => boolean,
+  allowsBusyGaps = false,
+): Promise<{ from: number; gapsThrough: number }> {
+  const found = { from: min, gapsThrough: 0 };
+  const query = { glob, includesBodies: false, allowsGaps: true, allowsBusyGaps };
+  for (let after = min - 1; after < max;) {
+    const page =
+      (await admin
+        .history({ ...query, unit: 'revision', after })
+        .catch(ignoreErrors('ERR_COMPACTED'))) ??
+      (await admin.history({ ...query, unit: 'oldest', after: 0 }));
+    if (page.after > after) found.from = Math.min(page.after, max) + 1;
+    if (page.completeAfter > page.after) found.gapsThrough = Math.min(page.completeAfter, max);
+    for (const record of page.changes)
+      if (record.revision > max || (record.revision > after && !visit(record))) return found;
+    after = Math.max(page.through, after + 1);
+  }
+  return found;
+}
+
+/**
+ * Returns the latest `count` changes at or below `path` within a range. History can only be read forwards,
+ * so this reads one window after another, starting with the latest.
+ */
+export async function readLatestChanges(
+  client: Client,
+  path: Path,
+  range: Partial<RevisionRange>,
+  count: number,
+): Promise<HistoryPage> {
+  // The members' heartbeats under /ctl would crowd out everything else in the root's history.
+  const isShown = ({ kind, path: own, previous }: PastChange): boolean =>
+    (kind === 'set' || previous !== null) &&
+    isAtOrBelow(own as Path, path) &&
+    (isClusterPath(path) || !isClusterPath(own));
+  const { min = 1, max = Number.POSITIVE_INFINITY } = range;
+  const to = Math.min(max, await client.revision());
+  const entries: HistoryEntry[] = [];
+  let from = to + 1;
+  let isOldest = to === 0;
+  let gapsThrough = 0;
+  for (let width = windowGrowth * count; from > min && !isOldest; width *= windowGrowth) {
+    const start = Math.max(min, from - width);
+    const records: PastChange[] = [];
+    const collect = (record: PastChange): boolean => {
+      // One entry beyond a page shows that there are more.
+      if (isShown(record) && records.push(record) > count + 1) records.shift();
+      return true;
+    };
+    const read = await visitWrites(
+      client,
+      toPrefixGlob(path),
+      { min: start, max: from - 1 },
+      collect,
+      true,
+    );
+    entries.push(
+      ...records
+        .filter(({ revision }) => revision >= read.from)
+        .reverse()
+        .map(toEntry),
+    );
+    isOldest = read.from > start || start === 1;
+    from = read.from;
+    gapsThrough = Math.max(gapsThrough, read.gapsThrough);
+    if (entries.length <= count) continue;
+    entries.length = count;
+    from = must(entries.at(-1), 'a full page must have entries').revision;
+    isOldest = false;
+    break;
+  }
+  return { entries, from, to, isOldest, gapsThrough: gapsThrough < from ? 0 : gapsThrough };
+}
+
+const toEntry = ({ by, kind, path, previous, revision }: PastChange): HistoryEntry => ({
+  revision,
+  path,
+  kind: kind === 'delete' ? 'deleted' : previous === null ? 'created' : 'changed',
+  by: by && { name: by.name, address: by.address, timeMs: by.time },
+  wasLeased: previous?.isLeased === true,
+});
+
+/**
+ * Returns the values of a file before and after its change at `revision`. Each is `null` if there was no file.
+ *
+ * @throws OperationError if the history no longer has them.
+ */
+export async function readVersions(
+  client: Client,
+  path: string,
+  revision: number,
+): Promise<{ readonly before: Uint8Array | null; readonly after: Uint8Array | null }> {
+  const gone = new OperationError(`Revision ${revision} is not in this node's history`);
+  const query = {
+    glob: path,
+    unit: 'revision',
+    after: revision - 1,
+    includesBodies: true,
+    allowsGaps: true,
+    allowsBusyGaps: true,
+  } as const;
+  const [change, next] =
+    (await client.admin.history(query).catch(ignoreErrors('ERR_COMPACTED')))?.changes ?? [];
+  if (change?.revision !== revision) throw gone;
+  const before = change.previous?.body ?? null;
+  if (change.kind === 'delete') return { before, after: null };
+  if (next?.previous?.revision === revision) return { before, after: next.previous.body };
+  const event = await findEvent(client, path, revision).catch(ignoreErrors('ERR_COMPACTED'));
+  const after = event?.body ?? (await findWrittenBodies(client, path, [change])).get(revision);
+  if (after === undefined) throw gone;
+  return { before, after };
+}
+
+async function findEvent(client: Client, path: string, revision: number) {
+  for await (const event of client.watch(path, { from: revision, to: revision })) return event;
+  return undefined;
+}

@@ -1,0 +1,182 @@
+import { decodeUtf8, isExpiry, limits, noLease } from '../../base/index.ts';
+import { formatShards, locksDirectory, summariseShare } from '../../core/locks/index.ts';
+import { isKubernetesSecret, maskSecrets, secretMask } from '../../core/secrets/index.ts';
+import { type FoundQueue, findQueues } from '../../operations/locks/find-locks.ts';
+import { findPrograms } from '../../operations/locks/lock-programs.ts';
+import { formatClient } from '../../protocol/native/index.ts';
+import type { LockEntry, LockKind, LockRow, Report, ReportQuery } from '../reports/types.ts';
+import { Pager, toSortKey, truncateText } from './pager.ts';
+import {
+  cacheByRevision,
+  ignoreDenial,
+  type ReportReader,
+  type ReportSource,
+} from './report-source.ts';
+
+type Entry = FoundQueue['first'];
+type MaySeeLease = (id: number) => boolean;
+
+/** Reaches past the preview, where the text may show that its start is a secret. */
+const previewBytes = 8 * limits.webReportTextMax;
+
+function previewValue({ file, path }: Entry): string {
+  const text = decodeUtf8(file.body.subarray(0, previewBytes));
+  return isKubernetesSecret(text) ? secretMask : truncateText(maskSecrets(path, text));
+}
+
+export async function readVisibleLeases({
+  client,
+  isRestricted,
+}: ReportSource): Promise<MaySeeLease> {
+  if (!isRestricted) return () => true;
+  const ids = new Set((await client.admin.leases()).map(({ id }) => id));
+  return (id) => ids.has(id);
+}
+
+async function readQueues({
+  client,
+  listLockDirectories,
+}: ReportSource): Promise<Map<string, FoundQueue>> {
+  const read = async (directory: string): Promise<FoundQueue[]> =>
+    (await findQueues(client, directory).catch(ignoreDenial))?.queues ?? [];
+  const found = await Promise.all([
+    read(locksDirectory),
+    listLockDirectories().then((others) => Promise.all(others.map(read))),
+  ]);
+  return new Map(
+    found
+      .flat(2)
+      .filter(({ isInUse }) => isInUse)
+      .map((queue) => [queue.id, queue]),
+  );
+}
+
+/** Returns the reader of all locks, and of the queue of one. */
+export function openLocks(source: ReportSource): ReportReader {
+  const read = cacheByRevision(source.client, () =>
+    Promise.all([readQueues(source), readVisibleLeases(source)]),
+  );
+  let names: { readonly of: unknown; readonly programByPath: ReadonlyMap<string, string> } | null =
+    null;
+  return async (query) => {
+    const [queues, maySeeLease] = await read();
+    const selected =
+      query.name === 'locks' ? [...queues.values()] : [queues.get(query.subject) ?? []].flat();
+    // Only a program's own node knows its name, so only a search asks for all of them.
+    if (query.search !== '' && names?.of !== queues) {
+      const entries = selected.flatMap((queue) =>
+        queue.entries.map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
+      );
+      names = { of: queues, ...(await findPrograms(source.client, entries)) };
+    }
+    const toTexts = (entry: Entry): string[] => [
+      entry.path,
+      previewValue(entry),
+      entry.file.by ? formatClient(entry.file.by) : '',
+      names?.programByPath.get(entry.path) ?? '',
+      String(entry.token),
+    ];
+    if (query.name === 'lock') return reportLock(selected[0], query, maySeeLease, toTexts);
+    const pager = new Pager<FoundQueue>(query);
+    for (const queue of selected)
+      if (queue.entries.some((entry) => pager.matchesSearch(() => toTexts(entry))))
+        pager.add(queue.id, queue, getKind(queue));
+    return { name: 'locks', page: pager.toPage((queue) => toLockRow(queue, maySeeLease)) };
+  };
+}
+
+function reportLock(
+  queue: FoundQueue | undefined,
+  query: ReportQuery,
+  maySeeLease: MaySeeLease,
+  toTexts: (entry: Entry) => string[],
+): Report {
+  const pager = new Pager<() => LockEntry>(query);
+  if (queue?.first.kind === 'share') {
+    for (const row of describeShare(queue, maySeeLease).workers)
+      if (pager.matchesSearch(() => [row.value, row.by, String(row.token)]))
+        pager.add(toSortKey(row.token), () => row, row.status);
+  } else if (queue !== undefined) {
+    for (const entry of queue.entries.filter((each) => pager.matchesSearch(() => toTexts(each)))) {
+      // Keys that one etcd transaction created have the same token.
+      const key = toSortKey(entry.token) + toSortKey(entry.file.created);
+      pager.add(
+        key,
+        () => toLockEntry(queue, entry, maySeeLease),
+        queue.isHeldBy(entry) ? 'holding' : 'waiting',
+      );
+    }
+  }
+  return {
+    name: 'lock',
+    lock: queue ? toLockRow(queue, maySeeLease) : null,
+    page: pager.toPage((toRow) => toRow()),
+  };
+}
+
+function toLockEntry(queue: FoundQueue, entry: Entry, maySeeLease: MaySeeLease): LockEntry {
+  const { path, file, kind, mode, token } = entry;
+  return {
+    path,
+    status: queue.isHeldBy(entry) ? 'holding' : 'waiting',
+    mode,
+    token,
+    // A lock that is a single file can change hands by being overwritten.
+    guard:
+      kind === 'http'
+        ? { compare: 'changed', revision: file.revision }
+        : { compare: 'created', revision: file.created },
+    value: previewValue(entry),
+    by: file.by ? formatClient(file.by) : '',
+    sinceMs: file.by?.time ?? null,
+    lease:
+      file.lease !== noLease && !isExpiry(file.lease) && maySeeLease(file.lease)
+        ? file.lease
+        : null,
+  };
+}
+
+function describeShare(
+  queue: FoundQueue,
+  maySeeLease: MaySeeLease,
+): { count: number; unowned: string; workers: LockEntry[] } {
+  const { count, unowned, workers } = summariseShare(queue.entries, ({ file }) => file.text());
+  return {
+    count,
+    unowned: formatShards(unowned),
+    workers: workers.map(({ entry, name, shards }) => ({
+      ...toLockEntry(queue, entry, maySeeLease),
+      status: shards.length > 0 ? 'holding' : 'waiting',
+      value: truncateText(name),
+      shards: formatShards(shards),
+    })),
+  };
+}
+
+const countHolders = (queue: FoundQueue): number =>
+  queue.entries.filter((entry) => queue.isHeldBy(entry)).length;
+
+const getKind = (queue: FoundQueue): LockKind =>
+  queue.first.kind === 'lock' && countHolders(queue) > 1 ? 'semaphore' : queue.first.kind;
+
+export function toLockRow(queue: FoundQueue, maySeeLease: MaySeeLease): LockRow {
+  const { entries, first, id } = queue;
+  const row = {
+    id,
+    path: first.lock,
+    kind: getKind(queue),
+    holder: toLockEntry(queue, first, maySeeLease),
+  };
+  if (first.kind !== 'share') {
+    const holders = countHolders(queue);
+    return { ...row, holders, waiters: entries.length - holders };
+  }
+  const { count, unowned, workers } = describeShare(queue, maySeeLease);
+  return {
+    ...row,
+    holder: workers[0] ?? row.holder,
+    holders: workers.length,
+    waiters: 0,
+    share: { count, unowned },
+  };
+}

@@ -1,0 +1,14 @@
+// What the page does as a client of its node. `loadOperations` loads this file on first use.
+
+export { resetReader } from './connection.ts';
+export { readChangeNotes, readChangeVersions, readHistoryPage } from './history.ts';
+export {
+  checkDeletion,
+  checkValues,
+  offerValue,
+  readHolderNames,
+  readProgramReport,
+} from './programs.ts';
+export { Rename } from './rename.ts';
+export { openReportReader, readClusterFacts } from './reports.ts';
+export { isRenamedHere, UndoRun } from './undo.ts';

@@ -1,0 +1,27 @@
+import type { Client } from '../../client/index.ts';
+import { ignoreErrors } from '../../operations/errors.ts';
+import type { Report, ReportQuery } from '../reports/types.ts';
+
+/** What a report is read from. */
+export type ReportSource = {
+  readonly client: Client;
+  /** True unless the user is an operator, from whom nothing is hidden. */
+  readonly isRestricted: boolean;
+  /** Returns the directories outside /lock that contain locks. */
+  readonly listLockDirectories: () => Promise<readonly string[]>;
+};
+
+/** Reads one report again and again. It retains what it has read, so that a search or a further page needs no request. */
+export type ReportReader = (query: ReportQuery) => Promise<Report>;
+
+/** Returns a function that calls `read` again only if the tree has changed. */
+export function cacheByRevision<T>(client: Client, read: () => Promise<T>): () => Promise<T> {
+  let cached: { readonly revision: number; readonly value: T } | null = null;
+  return async () => {
+    const revision = await client.revision();
+    if (cached?.revision !== revision) cached = { revision, value: await read() };
+    return cached.value;
+  };
+}
+
+export const ignoreDenial = ignoreErrors('ERR_ACCESS_DENIED');

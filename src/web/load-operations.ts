@@ -1,0 +1,18 @@
+import { RequestError } from './api.ts';
+
+export type Operations = typeof import('./client/operations.ts');
+
+let loaded: Operations | null = null;
+
+/** Loads the client library and the operations on first use, so that they do not delay the tree. */
+export async function loadOperations(): Promise<Operations> {
+  try {
+    loaded ??= await import('./client/operations.ts');
+  } catch {
+    throw new RequestError('rejected', 'The page cannot load its scripts from the node; reload it');
+  }
+  return loaded;
+}
+
+/** Call when the stream has reconnected, because the cluster or the user's permissions may have changed. */
+export const resetOperations = (): void => loaded?.resetReader();
