@@ -1,7 +1,7 @@
 // Connects to a web port as the page does, without a browser.
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import { createPrng } from '../../src/base/index.ts';
+import { ClusterError, createPrng } from '../../src/base/index.ts';
 import { Client } from '../../src/client/index.ts';
 import { openReport } from '../../src/web/client/report-reader.ts';
 
@@ -41,7 +41,16 @@ export async function openPageClient(address: string, headers = {}, options = {}
   };
   const { session } = await get('/$ticket');
   const client = new Client(
-    { dial: { connect }, clock, prng: createPrng(1) },
+    {
+      dial: {
+        connect: () =>
+          connect().catch(({ message }) =>
+            Promise.reject(new ClusterError('ERR_UNREACHABLE', message)),
+          ),
+      },
+      clock,
+      prng: createPrng(1),
+    },
     { addresses: [address], onlyThese: true, sessionLengthMs: null, ...options },
   );
   return {

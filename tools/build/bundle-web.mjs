@@ -1,6 +1,6 @@
 // Bundles the web view's page for the browser. Each `import()` in it becomes a file of its own.
 import { readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { build } from 'esbuild';
 import { limits } from '../../src/base/index.ts';
 import { top } from '../lib/files.mjs';
@@ -26,8 +26,11 @@ export async function bundleWeb() {
     target: 'es2023',
     minify: true,
     metafile: true,
-    plugins: [withoutSideEffects, withInlineLimits],
+    plugins: [withoutSideEffects, withOnlyUsedCode],
   });
+  const imports = Object.values(metafile.outputs).flatMap((output) => output.imports);
+  const builtin = imports.find(({ external }) => external);
+  if (builtin !== undefined) throw new Error(`The page uses ${builtin.path}, which no browser has`);
   return new Map([
     ...outputFiles.map(({ path, contents }) => [basename(path), contents]),
     ['LICENSES.txt', listLicences('The web view includes', [metafile])],
@@ -35,20 +38,52 @@ export async function bundleWeb() {
   ]);
 }
 
-/** Replaces each `limits.NAME` with its value, so that the page omits the hundreds of other limits. */
-const withInlineLimits = {
-  name: 'with-inline-limits',
+const withOnlyUsedCode = {
+  name: 'with-only-used-code',
   setup({ onLoad }) {
-    onLoad({ filter: /\.tsx?$/ }, ({ path }) => {
-      const source = readFileSync(path, 'utf8');
-      if (!/^import \{[^}]*\blimits\b/m.test(source)) return undefined;
-      const contents = source.replace(/(?<![\w.#/])limits\.(\w+)/g, (text, name) =>
-        typeof limits[name] === 'number' ? `(${limits[name]})` : text,
-      );
-      return { contents, loader: 'default' };
-    });
+    onLoad({ filter: /\.tsx?$/ }, ({ path }) => ({
+      contents: bypassIndexes(inlineLimits(readFileSync(path, 'utf8')), path),
+      loader: 'default',
+    }));
   },
 };
+
+/** Replaces each `limits.NAME` with its value, so that the page omits the hundreds of other limits. */
+function inlineLimits(source) {
+  if (!/^import \{[^}]*\blimits\b/m.test(source)) return source;
+  const inlined = source.replace(/(?<![\w.#/])limits\.(\w+)/g, (text, name) =>
+    typeof limits[name] === 'number' ? `(${limits[name]})` : text,
+  );
+  // esbuild would count even an unused import when it assigns files to chunks.
+  const withoutImport = inlined.replace(/(?<=^import \{[^}]*)\blimits\b,?/m, '');
+  return /(?<![\w.#/])limits\b(?! [a-z])/.test(
+    withoutImport.replaceAll(/\/\*[^]*?\*\/|\/\/ .*/g, ''),
+  )
+    ? inlined
+    : withoutImport;
+}
+
+/**
+ * Imports each name from its own file. Through an index.ts, esbuild would put everything that the
+ * operations use of that module into a chunk that the first view loads.
+ */
+const bypassIndexes = (source, path) =>
+  source.replaceAll(/^import \{([^}]*)\} from '(\.[^']*\/index\.ts)';/gm, (_, list, specifier) => {
+    const index = join(dirname(path), specifier);
+    const groups = [
+      ...readFileSync(index, 'utf8').matchAll(/^export \{([^}]*)\} from '([^']+)'/gm),
+    ];
+    const toImport = (name) => {
+      const from = groups.find(([, exported]) => splitNames(exported).includes(name))?.[2];
+      return `import { ${name} } from ${JSON.stringify(from === undefined ? index : join(dirname(index), from))};`;
+    };
+    return splitNames(list)
+      .filter((name) => name !== '' && !name.startsWith('type '))
+      .map(toImport)
+      .join('');
+  });
+
+const splitNames = (list) => list.split(',').map((name) => name.trim());
 
 /** Lets esbuild omit the files behind a module's index.ts that the page does not use. */
 const withoutSideEffects = {
@@ -57,8 +92,10 @@ const withoutSideEffects = {
     const pureAreas = ['base', 'core', 'protocol', 'io', 'client', 'agent', 'operations'].map(
       (name) => join(top, 'src', name),
     );
-    onResolve({ filter: /^\..*\.ts$/ }, ({ path, resolveDir }) => {
-      const file = join(resolveDir, path);
+    // Only files that the page omits may import this.
+    onResolve({ filter: /^node:zlib$/ }, () => ({ external: true, sideEffects: false }));
+    onResolve({ filter: /\.ts$/ }, ({ path, resolveDir }) => {
+      const file = resolve(resolveDir, path);
       const isPure = pureAreas.some((area) => file.startsWith(area));
       return isPure ? { path: file, sideEffects: false } : undefined;
     });

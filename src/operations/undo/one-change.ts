@@ -1,5 +1,6 @@
 // Plans the undo of the change that a write belongs to, in memory and from one node's history.
 import {
+  ClusterError,
   formatShellCommand,
   limits,
   must,
@@ -99,6 +100,9 @@ export async function planUndo(
   try {
     if (countFiles(found.change) > limits.webUndoFilesMax) throw new TooLargeError();
     await planFromHistory(client, client, target, plan, true);
+    // The dropped write of a guessed change may be the deletion of a moved file.
+    if (plan.listSkipped('busyFile').length > 0)
+      throw new ClusterError('ERR_COMPACTED', 'a write may have been dropped');
   } catch (error) {
     if (error instanceof TooLargeError)
       throw new OperationError(`this change is too large for the page. Run "${command}".`);

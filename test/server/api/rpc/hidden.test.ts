@@ -149,7 +149,7 @@ class Fixture {
     this.doozer.handle(asked('ACCESS', { value: 'app.one' }));
     const verdict = this.#server.authenticate('app.one', '');
     if (verdict.kind !== 'accepted') throw new Error('the secret was rejected');
-    const { node, scope } = verdict.permissions;
+    const { node } = verdict.permissions;
     const frames = (frame: Uint8Array) => {
       const messages: { kind?: string }[] = [JSON.parse(decodeUtf8(frame))].flat();
       // Cluster-wide totals are not confidential.
@@ -169,14 +169,13 @@ class Fixture {
       node: this.node,
       clock: this.clock,
       health: () => this.#server.health(),
-      queryHealth: async () => null,
       obstacles: () => this.#server.obstacles(),
       address: () => '',
       version: 'test',
       saveSeconds: null,
     });
     live.start();
-    this.page = live.open(web, { node, scope, connections: () => [] });
+    this.page = live.open(web, node);
     this.#observe({ kind: 'hello', from: null, cluster: null });
     for (const list of ['d/', 'd/a', 'f/**']) this.#observe({ kind: 'open', list, pages: 1 });
     new LegacyEventStream({

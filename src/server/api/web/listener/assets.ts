@@ -14,6 +14,8 @@ export type Asset = {
   readonly body: Buffer;
   readonly gzippedBody: Buffer;
   readonly etag: string;
+  /** The scripts that this one imports statically. */
+  readonly imports: readonly string[];
 };
 
 const types: Readonly<Record<string, string>> = {
@@ -45,11 +47,25 @@ export class Assets {
     const asset = {
       contentType: types[extname(name)] ?? 'application/octet-stream',
       body,
+      imports: body.toString('latin1').match(/(?<=(?:from|import)"\.\/)[^"]+/g) ?? [],
       gzippedBody: gzipSync(body, { level: 9 }),
       etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 22)}"`,
     };
     this.#cache.set(name, asset);
     return asset;
+  }
+
+  /** Returns the scripts that a page needs at once, so that a browser need not discover them one by one. */
+  listFirstScripts(includesOperations: boolean): string[] {
+    const entries = this.names.filter(
+      (name) => name === 'main.js' || (includesOperations && name.startsWith('operations-')),
+    );
+    try {
+      return [...new Set(entries.flatMap((name) => [name, ...(this.get(name)?.imports ?? [])]))];
+    } catch {
+      // The request for that script reports the error.
+      return [];
+    }
   }
 
   /** Serves an asset, or responds with 404 if the name is unknown. */

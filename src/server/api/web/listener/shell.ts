@@ -29,7 +29,10 @@ export const shellHeaders = {
  * Renders the HTML that loads the web view's scripts. Without JavaScript it links to the plain
  * page.
  */
-export function renderShell(title: string): string {
+export function renderShell(title: string, scripts: readonly string[]): string {
+  const preloads = scripts.map(
+    (name) => `<link rel="modulepreload" href="${assetsPath}${name}">\n`,
+  );
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -39,7 +42,7 @@ export function renderShell(title: string): string {
 <title>${escapeHtml(title)}</title>
 <link rel="icon" href="${assetsPath}icon.svg" type="image/svg+xml">
 <link rel="stylesheet" href="${assetsPath}main.css">
-<script type="module" src="${assetsPath}main.js"></script>
+${preloads.join('')}<script type="module" src="${assetsPath}main.js"></script>
 </head>
 <body>
 <noscript><p>The live view requires JavaScript. All scripts are served by this node.

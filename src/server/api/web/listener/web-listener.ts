@@ -340,7 +340,10 @@ export class WebListener {
       request,
       response,
       shellHeaders,
-      renderShell(`${clusterName} ${subject} doozer viewer`.trim()),
+      renderShell(
+        `${clusterName} ${subject} doozer viewer`.trim(),
+        this.#assets.listFirstScripts(viewPattern.test(path)),
+      ),
     );
   }
 

@@ -109,7 +109,7 @@ test('the port serves exactly these kinds of request', () => {
     new URL('../../../../../src/protocol/native/requests.ts', import.meta.url),
     'utf8',
   );
-  const kinds = [...source.match(/\w+(?=: kind\()/g), 'unknown'];
+  const kinds = [...new Set(source.match(/\w+(?=: kind\()/g)), 'unknown'];
   const list = (allowsEditing) =>
     kinds
       .filter(
