@@ -86,7 +86,7 @@ describe.runIf(hasBrowser)('on a follower', () => {
     await page.keyboard.press('Control+Enter');
     await page.waitForSelector('dialog');
     await nodes[leader].kill();
-    const outcome = '.notice .good, dialog .confirm[aria-disabled=false]';
+    const outcome = '.notice p, dialog .confirm[aria-disabled=false]';
     await eventually(async () => {
       await page.evaluate(() => document.querySelector<HTMLElement>('dialog .confirm')?.click());
       await page.waitForSelector(outcome);

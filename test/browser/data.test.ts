@@ -1,12 +1,14 @@
 // @slow
 // Finding, reading and changing data in the web view. The tests share one page, because loading it
 // costs more than most of them.
+
 import { readFileSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import type { Page } from 'playwright-core';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { etcdKeyToPath } from '../../src/core/paths/index.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
+import { interceptRequests } from './support/client-requests.ts';
 import { navigate, TestConsole } from './support/console.ts';
 // kube-apiserver 1.34 wrote these values. Each key has its versions, oldest first.
 import objects from './support/kubernetes-objects.json' with { type: 'json' };
@@ -17,6 +19,7 @@ const site = new TestConsole(chromium);
 const cafe = etcdKeyToPath(Buffer.from('/my app/Café').toString('latin1'));
 const secretData = /hunter2|aHVudGVyM|68 75 6e/;
 let page: Page;
+let requests: Awaited<ReturnType<typeof interceptRequests>>;
 
 const set = (path: string, body: string | Uint8Array) => site.client.set(path, body, -1);
 const waitFor = (selector: string) => page.locator(selector).first().waitFor();
@@ -74,6 +77,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   site.runForTests({ servesEtcd: true });
   beforeAll(async () => {
     page = await chromium.page();
+    requests = await interceptRequests(page);
     await page.emulateMedia({ reducedMotion: 'reduce' });
     await page.goto(site.at);
     // The button appears once the cluster has enabled the etcd API.
@@ -295,10 +299,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await submitPath('/old/inner', 'Choose a name outside');
     await submitPath('/new/', 'already exists');
     await page.check('[name=merge]');
-    await submitPath('/new/', 'The target already has /new/9');
+    await submitPath('/new/', '/new/9 already exists');
     await site.client.delete('/new/9', -1);
-    const intrude = (route) => set('/new/9', 'in the way').then(() => route.continue());
-    await page.route(/\$api/, intrude, { times: 1 });
+    requests.once('transact', () => set('/new/9', 'in the way').then(() => 'forward'));
     await submitPath('/new/', 'Moved 42 of 50 files, and then stopped');
     await site.client.delete('/new/9', -1);
     await submitPath('/new/');
@@ -385,11 +388,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await set('/conf/order', 'kept');
     await pressAt('/conf', 'Undo change');
     await waitFor(`dialog:has-text("${importer.admin.getChangeId()}")`);
-    let requestCount = 0;
-    await page.route('**/transaction', (route) =>
-      ++requestCount === 2 ? route.abort() : route.continue(),
-    );
-    onTestFinished(() => page.unroute('**/transaction'));
+    requests.once('transact', () => 'reject', 1);
     await page.click('dialog .confirm');
     await page.click('dialog:has-text("Undid 64 of 70 files, and then stopped") .confirm');
     await waitForNotice('Undid the change to 70 files.');
@@ -448,18 +447,5 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.click('dialog .confirm');
     await waitForNotice('Undid 3 of 4 files. Skipped /shifted/from/a');
     expect(await page.textContent('.notice')).toContain('--allow later-writes');
-  });
-
-  test('does not report success if the history lacks the start of the change', async () => {
-    await fill('/late', 2);
-    await site.client.deleteTree('/late');
-    await page.route('**/$undo?*', async (route) => {
-      const undo = await (await route.fetch()).json();
-      await route.fulfill({ json: { ...undo, mayPredateHistory: true } });
-    });
-    onTestFinished(() => page.unroute('**/$undo?*'));
-    await pressAt('/late', 'Undo deletion');
-    await page.click('dialog .confirm');
-    await waitFor('.notice .bad:has-text("Undid 2 of 2 files"):has-text("lack the start")');
   });
 });

@@ -1,5 +1,6 @@
 // @slow
 // Editing and history in the web view, in a real browser and against a real node.
+
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -7,6 +8,7 @@ import { z } from 'zod';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
 import { until } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
+import { interceptRequests } from './support/client-requests.ts';
 import { expectAccessible, navigate, secrets, TestConsole } from './support/console.ts';
 
 const chromium = new Chromium();
@@ -567,7 +569,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await cancel('the document was deleted');
     await Promise.all(Array.from({ length: 128 }, (_, i) => set(`/asked/${i}`, '')));
     await removeDirectory();
-    await cancel('too large for 1 program to check');
+    await cancel('too large for the programs that follow /asked/shop.yaml to check');
 
     await visit(page, '/asked/shop.yaml');
     await page.click(`${row} > button`);
@@ -583,27 +585,29 @@ describe.runIf(hasBrowser)('the console', () => {
     await set('/ordinary', '0');
     const page = await chromium.page({});
     await page.clock.install();
-    let surveyCount = 0;
-    page.on('request', (request) => (surveyCount += Number(request.url().includes('$programs'))));
+    const requests = await interceptRequests(page);
     await page.goto(`${site.at}/ordinary/`);
     await page.fill('#secret', secrets.rw);
-    await Promise.all([page.waitForResponse(/\$programs/), page.keyboard.press('Enter')]);
+    await page.keyboard.press('Enter');
+    await expect.poll(() => requests.count('surveyConfig')).toBe(1);
     for (const text of ['one', 'two', 'three']) {
       await set('/ordinary', text);
       await page.waitForSelector(`.body:has-text("${text}")`);
       await page.clock.runFor(700);
     }
-    expect([surveyCount, await page.locator('.programs').count()]).toEqual([1, 0]);
+    expect([requests.count('surveyConfig'), await page.locator('.programs').count()]).toEqual([
+      1, 0,
+    ]);
 
     await press(page, 'Edit');
     await replaceAndSave(page, 'checked');
     await waitForNotice(page, 'No program follows it, so no schema has checked it.');
-    await page.route(/\$offer/, (route) => route.abort('connectionreset'), { times: 1 });
+    requests.once('surveyConfig', () => 'reject');
     await press(page, 'Edit');
     await replaceAndSave(page, 'retried');
-    await page.waitForSelector('dialog :text("The node did not respond. Nothing was changed.")');
+    await page.waitForSelector('dialog :text("the test rejects it. Nothing was changed.")');
     expect(await readText('/ordinary')).toBe('checked');
-    await Promise.all([page.waitForResponse(/\$offer/), confirm(page, 'Save')]);
+    await confirm(page, 'Save');
     await page.waitForSelector('#editor', { state: 'detached' });
     expect(await readText('/ordinary')).toBe('retried');
   });

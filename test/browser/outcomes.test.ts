@@ -1,11 +1,13 @@
 // @slow
 // What the web view reports when another client interferes, a response is lost or a file is hidden.
+
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
 import { until } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
+import { interceptRequests } from './support/client-requests.ts';
 import { navigate, secrets, TestConsole } from './support/console.ts';
 
 const chromium = new Chromium();
@@ -47,22 +49,25 @@ describe.runIf(hasBrowser)('the console', () => {
   chromium.runForTests();
   site.runForTests();
 
-  test('repeats a rename and its undo after lost responses, and undoes all of it from the old name', async () => {
+  test('applies a rename and its undo once despite lost responses, and undoes all of it from the old name', async () => {
     await set('/old/a', '/old/b');
+    const requests = await interceptRequests(await chromium.page());
     const page = await startRename('/old', '/new');
-    await confirmTwice(page, 'Rename');
+    requests.once('transact', () => 'lose');
+    await confirm(page, 'Rename');
     await waitForNotice(page, 'Moved 2 files to /new.');
     await navigate(page, '/old/');
     await press(page, 'Undo deletion');
-    await confirmTwice(page, 'Undo');
+    requests.once('transact', () => 'lose');
+    await confirm(page, 'Undo');
     await waitForNotice(page, 'Undid the change to 4 files.');
     expect(await exist('/old/a', '/old/b', '/new/a', '/new/b')).toEqual([true, true, false, false]);
   });
 
-  test('repeats the rename and deletion of a file, and of a directory, after lost responses', async () => {
+  test('repeats the deletion of a file, and of a directory, after lost responses', async () => {
     await set('/twice/a', '/twice/other');
     const page = await startRename('/twice/a', '/twice/b');
-    await confirmTwice(page, 'Rename');
+    await confirm(page, 'Rename');
     await waitForNotice(page, 'Renamed /twice/a to /twice/b.');
     await page.waitForSelector('#selected h2 a[href="/twice/b/"]');
     await press(page, 'Delete');
@@ -86,7 +91,7 @@ describe.runIf(hasBrowser)('the console', () => {
     page = await startRename('/from', '/to');
     await page.check('dialog [name=merge]');
     await confirm(page, 'Rename');
-    await waitForError(page, 'The target already has /to/1090');
+    await waitForError(page, '/to/1090 already exists');
     expect(await exist('/from/1000', '/to/1000')).toEqual([true, false]);
   });
 

@@ -283,7 +283,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {
     const alarms = new Alarms();
     const backup = { state: 'copying', store: 's3://b/p', newestMs: 1000, behindMs: 0 };
-    const unset = { trouble: null, proofTrouble: null, provedMs: null, keyFingerprint: null };
+    const unset = { trouble: null, restoreMs: null, proofTrouble: null, provedMs: null, keyFingerprint: null };
     const host = { ...quietHost(), alarms, backupStatus: () => ({ ...backup, ...unset }) };
     const { served, at } = await openWeb({ host });
     const { node } = served;
@@ -303,8 +303,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await textAt(page, '.charts')).not.toContain('p99 under -');
     expect(await textAt(page, '.backup')).toMatch(/Up to date.*3s ago/s);
     expect(await textAt(page, 'main')).toMatch(/uses 2.* of the memory quota of 1/);
-    alarms.raise({ name: 'slot-empty', cause: 'slot 1 is empty', next: '`doozer promote ID`' });
-    await page.waitForSelector('.alarms code:has-text("doozer promote ID")');
+    alarms.raise({ name: 'disk-low', cause: 'little space', next: '`doozer du`' });
+    await page.waitForSelector('.alarms code:has-text("doozer du")');
     node.set('/ctl/cal/1', otherId);
     await page.waitForSelector(
       '.timeline li:first-child:has-text("slot 1 was taken by 127.0.0.1:8047")',

@@ -55,9 +55,9 @@ function inlineLimits(source) {
     typeof limits[name] === 'number' ? `(${limits[name]})` : text,
   );
   // esbuild would count even an unused import when it assigns files to chunks.
-  const withoutImport = inlined.replace(/(?<=^import \{[^}]*)\blimits\b,?/m, '');
+  const withoutImport = inlined.replace(/^(import \{[^}]*)\blimits\b,?/m, '$1');
   return /(?<![\w.#/])limits\b(?! [a-z])/.test(
-    withoutImport.replaceAll(/\/\*[^]*?\*\/|\/\/ .*/g, ''),
+    withoutImport.replaceAll(/\/\*[\s\S]*?\*\/|\/\/ .*/g, ''),
   )
     ? inlined
     : withoutImport;
@@ -70,17 +70,27 @@ function inlineLimits(source) {
 const bypassIndexes = (source, path) =>
   source.replaceAll(/^import \{([^}]*)\} from '(\.[^']*\/index\.ts)';/gm, (_, list, specifier) => {
     const index = join(dirname(path), specifier);
-    const groups = [
-      ...readFileSync(index, 'utf8').matchAll(/^export \{([^}]*)\} from '([^']+)'/gm),
-    ];
-    const toImport = (name) => {
-      const from = groups.find(([, exported]) => splitNames(exported).includes(name))?.[2];
-      return `import { ${name} } from ${JSON.stringify(from === undefined ? index : join(dirname(index), from))};`;
-    };
+    const fileByName = listExports(index);
+    const toImport = (name) =>
+      `import { ${name} } from ${JSON.stringify(fileByName.get(name) ?? index)};`;
     return splitNames(list)
       .filter((name) => name !== '' && !name.startsWith('type '))
       .map(toImport)
       .join('');
+  });
+
+const exportsByIndex = new Map();
+
+const listExports = (index) =>
+  exportsByIndex.getOrInsertComputed(index, () => {
+    const groups = [
+      ...readFileSync(index, 'utf8').matchAll(/^export \{([^}]*)\} from '([^']+)'/gm),
+    ];
+    return new Map(
+      groups.flatMap(([, list, from]) =>
+        splitNames(list).map((name) => [name, join(dirname(index), from)]),
+      ),
+    );
   });
 
 const splitNames = (list) => list.split(',').map((name) => name.trim());

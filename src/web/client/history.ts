@@ -7,13 +7,18 @@ import {
   readLatestChanges,
   readVersions,
 } from '../../operations/history/pages.ts';
+import { ignoreErrors } from '../../operations/errors.ts';
 import { withReader } from './connection.ts';
 
-export const readHistoryPage = (
-  path: string,
-  range: Partial<RevisionRange>,
-): Promise<HistoryPage> =>
-  withReader((client) => readLatestChanges(client, path as Path, range, limits.webPastEvents));
+/** A path that the user may not read looks like one without changes. */
+export const readHistoryPage = (path: string, range: Partial<RevisionRange>): Promise<HistoryPage> =>
+  withReader(async (client) => {
+    const page = await readLatestChanges(client, path as Path, range, limits.webPastEvents).catch(
+      ignoreErrors('ERR_ACCESS_DENIED'),
+    );
+    const from = range.min ?? 1;
+    return page ?? { entries: [], from, to: await client.revision(), isOldest: true, gapsThrough: 0 };
+  });
 
 export const readChangeNotes = (path: string, range: RevisionRange): Promise<ChangesPage> =>
   withReader((client) => describeChanges(client, path as Path, range));

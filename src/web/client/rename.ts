@@ -21,14 +21,15 @@ export class Rename {
   target: string | null = null;
   movedCount = 0;
   readonly #source: string;
-  readonly #isDirectory: boolean;
+  readonly #revision: number | null;
   #writer: Client | null = null;
   /** The files at the source before an attempt that has failed, or 0. */
   #attemptedCount = 0;
 
-  constructor(source: string, isDirectory: boolean) {
+  /** `revision` is that of the file which the user has seen, or `null` for a directory. */
+  constructor(source: string, revision: number | null) {
     this.#source = source;
-    this.#isDirectory = isDirectory;
+    this.#revision = revision;
   }
 
   /** Counts the files that an attempt without a response has moved. */
@@ -50,7 +51,7 @@ export class Rename {
     const request = {
       source: this.#source,
       target,
-      isDirectory: this.#isDirectory,
+      isDirectory: this.#revision === null,
       isMove: true,
       ifAbsent: true,
     };
@@ -61,6 +62,12 @@ export class Rename {
         'conflict',
         `${formatPath(this.#source)} was moved or deleted in the meantime`,
       );
+    const seen = this.#revision;
+    if (
+      seen !== null &&
+      (await withReader((client) => client.get(this.#source)))?.revision !== seen
+    )
+      throw new RequestError('conflict', `${formatPath(this.#source)} was changed in the meantime`);
     const [owned] = plan.ownedPaths;
     if (owned !== undefined)
       throw new RequestError(

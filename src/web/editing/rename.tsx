@@ -36,11 +36,11 @@ const toSteps = (path: string, showProgress: (text: string) => void) => ({
 
 export async function renameFile(
   path: string,
-  { bytes }: { readonly bytes: Uint8Array },
+  { bytes, revision }: { readonly bytes: Uint8Array; readonly revision: number },
   go: (path: string) => void,
 ): Promise<boolean> {
   const isKey = formatEtcdKey(path) !== null;
-  const move = new (await loadOperations()).Rename(path, false);
+  const move = new (await loadOperations()).Rename(path, revision);
   return confirmAction({
     title: `Rename ${formatPath(path)}`,
     body: [
@@ -64,7 +64,7 @@ export async function renameFile(
 export async function renameDirectory(path: string, go: (path: string) => void): Promise<boolean> {
   const { files: initial } = await readDirectory(path);
   const isPrefix = formatEtcdKey(path) !== null;
-  const move = new (await loadOperations()).Rename(path, true);
+  const move = new (await loadOperations()).Rename(path, null);
   checkUnleased(initial);
   return confirmAction({
     title: `Rename ${formatPath(path)} with ${formatCount(initial.length, 'file')}`,

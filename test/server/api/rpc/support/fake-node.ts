@@ -362,6 +362,7 @@ export class FakeNode implements NodeHandle {
       historyCapacity: { bytes: 1024 * 1024, changes: null },
       hasBackup: false,
       disk: null,
+      etcdHistoryCutoffMs: null,
       memory: { usedBytes: 2048, quotaBytes: 1024 * 1024, limitedBy: this.id },
       digestComparison: { ownDivergence: null, divergedPeers: [], dispute: null },
     };
