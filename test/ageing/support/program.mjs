@@ -1,7 +1,10 @@
 // Runs a node (`node`), its copier, or a command of `doozer`, with shorter schedules and smaller caches.
+import { enableCompileCache, flushCompileCache } from 'node:module';
 import { steadyHeap } from '../../../firedrills/support/usage.ts';
 import { limits } from '../../../src/base/index.ts';
+import { compileCache } from '../../../tools/lib/files.mjs';
 
+enableCompileCache(compileCache);
 steadyHeap();
 Object.assign(limits, {
   proxyWaitMs: 50,
@@ -36,6 +39,7 @@ if (argv[0] === 'node') {
     expireRemovedMembers.call(this, Number.POSITIVE_INFINITY);
   };
   const { startDaemon } = await import('../../../src/server/daemon/index.ts');
+  flushCompileCache();
   const daemon = await startDaemon(JSON.parse(process.env.DAEMON_OPTIONS));
   process.on('SIGTERM', () => daemon.stop().then(() => process.exit()));
 } else {
