@@ -87,7 +87,10 @@ describe('transaction syntax', () => {
     [['then', 'set /a "x\\q"'], 'line 2, column 10: a backslash must be followed by'],
     [['then', 'set /a "x" lease'], 'line 2, column 17: expected a lease'],
     [['then', 'set /a "x" lease 0'], 'line 2, column 18: a lease must be positive'],
-    [['then', 'set /a "x" for ever'], 'line 2, column 12: only "lease ID" or "ttl DURATION" may follow'],
+    [
+      ['then', 'set /a "x" for ever'],
+      'line 2, column 12: only "lease ID" or "ttl DURATION" may follow',
+    ],
     [['then', 'count /n'], 'line 2, column 9: expected a difference'],
     [['then', 'then'], 'line 2, column 1: unexpected "then"'],
     [['else'], 'line 1, column 1: unexpected "else"'],

@@ -122,6 +122,14 @@ describe('a file with a TTL', () => {
     expect((await operator.get('/app/b')).lease).toBe(lease);
   });
 
+  it('takes its expiry along when config set renumbers a list', async () => {
+    for (const index of [0, 2]) await client().set(`/listed/hosts/${index}`, 'x');
+    const expiry = await setExpiring('/listed/hosts/1');
+    expect(await run('config set /listed hosts[0] --remove')).toMatchObject({ status: 0 });
+    const files = await client().walk('/listed/**').toArray();
+    expect(files.map(({ lease }) => lease)).toEqual([expiry, 0]);
+  });
+
   it('keeps its expiry in the command that edit prints after a conflict', async () => {
     const expiry = await setExpiring('/conflict');
     const editing = terminal();

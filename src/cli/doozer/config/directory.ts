@@ -162,10 +162,11 @@ export async function toConfigChange(
   };
 }
 
-/** Returns the changes that leave exactly `wanted` of the `existing` files. */
+/** Returns the changes that leave exactly `wanted` of the `existing` files. Each keeps its lease, unless `leaseByPath` has one. */
 function listChanges(
   existing: readonly WalkedFile[],
   wanted: ReadonlyMap<string, Uint8Array>,
+  leaseByPath?: ReadonlyMap<string, number>,
 ): FileChange[] {
   const fileByPath = new Map(existing.map((file) => [file.path, file]));
   const changes = Array.from(new Set([...fileByPath.keys(), ...wanted.keys()]), (path) => {
@@ -175,14 +176,17 @@ function listChanges(
       body: wanted.get(path) ?? null,
       existingRevision: revision,
       previousBody,
-      lease,
+      lease: leaseByPath?.get(path) ?? lease,
     };
   });
   // A file may take the place of a directory that the same transaction empties.
   return changes
     .filter(
-      ({ body, previousBody }) =>
-        !body || !previousBody || Buffer.compare(body, previousBody) !== 0,
+      ({ body, lease, path, previousBody }) =>
+        !body ||
+        !previousBody ||
+        Buffer.compare(body, previousBody) !== 0 ||
+        lease !== fileByPath.get(path)?.lease,
     )
     .sort((a, b) => Number(a.body !== null) - Number(b.body !== null));
 }
@@ -194,14 +198,18 @@ const selectAt = (files: readonly WalkedFile[], path: string): WalkedFile[] =>
 function removeItem(files: readonly WalkedFile[], list: string, index: number): FileChange[] {
   const prefix = directoryPrefix(list);
   const existing = selectAt(files, list);
-  const wanted = existing.flatMap(({ body, path }) => {
+  const kept = existing.flatMap(({ body, lease, path }) => {
     const [name, ...rest] = path.slice(prefix.length).split('/');
     const own = Number(name);
     return own === index
       ? []
-      : [[prefix + [own > index ? own - 1 : own, ...rest].join('/'), body] as const];
+      : [{ path: prefix + [own > index ? own - 1 : own, ...rest].join('/'), body, lease }];
   });
-  return listChanges(existing, new Map(wanted));
+  return listChanges(
+    existing,
+    new Map(kept.map(({ body, path }) => [path, body])),
+    new Map(kept.map(({ lease, path }) => [path, lease])),
+  );
 }
 
 /** Sets a file to `text`, or removes a file or a subdirectory for `null`. */
