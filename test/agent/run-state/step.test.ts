@@ -34,7 +34,7 @@ function supervise(found = {}, changes = {}, nowMs = 0) {
     [state, actions] = [next.state, [...actions, ...next.actions]];
     return state.phase.kind;
   };
-  const pass = (ms, token = 1) => {
+  const pass = (ms, token = 1, cluster = 'c') => {
     nowMs += ms;
     const lease = {
       token,
@@ -43,7 +43,7 @@ function supervise(found = {}, changes = {}, nowMs = 0) {
       isConfirmed: true,
       hasWaiters: true,
     };
-    return send('lease', { lease: token === null ? null : lease, cluster: 'c' });
+    return send('lease', { lease: token === null ? null : lease, cluster });
   };
   const start = () => {
     send('prepared', { isLoaded: true });
@@ -68,6 +68,13 @@ it('counts neither standby nor a load as unhealthy', () => {
   expect([pass(0), pass(120_000)]).toEqual(['loading', 'loading']);
   start();
   expect([pass(59_000), pass(2000)]).toEqual(['running', 'stopping']);
+});
+
+it('starts in a new cluster only after a lease of the old one could have expired', () => {
+  const { pass } = supervise();
+  expect(pass(0, null)).toBe('standby');
+  const phases = [0, 14_000, 2000].map((ms) => pass(ms, 1, 'new'));
+  expect(phases).toEqual(['standby', 'standby', 'loading']);
 });
 
 it('keeps a program that has become healthy', () => {

@@ -48,6 +48,7 @@ const bugs = [
     id: 'new-cluster-starts-at-once',
     bug: 'a standby starts in a new cluster while the lease of the old one lasts',
     file: state('advance'),
+    test: 'test/agent/run-state/step.test.ts',
     edits: [['if (run.newCluster !== null)', 'if (false)']],
   },
   {
