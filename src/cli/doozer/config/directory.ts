@@ -48,8 +48,7 @@ function toSettings(directory: string, files: readonly NamedBody[], findsLists: 
     const last = names.pop() ?? '';
     let tree = root;
     for (const name of names) {
-      const child = tree.get(name) ?? new Map();
-      tree.set(name, child);
+      const child = tree.getOrInsert(name, new Map());
       tree = child as Tree;
     }
     tree.set(last, decodeText(body) ?? body);

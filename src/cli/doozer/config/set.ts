@@ -74,8 +74,7 @@ export async function setSetting(
     // Parsing a large YAML document takes seconds.
     const parsed = new Map([[source, Promise.resolve(document)]]);
     const parse = (one: string): Promise<object> => {
-      const result = parsed.get(one) ?? parseDocument(format, one);
-      parsed.set(one, result);
+      const result = parsed.getOrInsertComputed(one, () => parseDocument(format, one));
       return result;
     };
     const edited = await editDocument(format, source, edit, parse).catch((error: unknown) => {

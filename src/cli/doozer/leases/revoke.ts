@@ -116,14 +116,10 @@ export async function withoutSession<T>(
   await context.connect();
   const { connect } = await import('../../../client/connect/index.ts');
   const signal = context.terminal.interrupted;
-  const client = await connect({
+  await using client = await connect({
     ...(await context.connectOptions()),
     sessionLengthMs: null,
     signal,
   });
-  try {
-    return await work(client);
-  } finally {
-    await client.close();
-  }
+  return await work(client);
 }

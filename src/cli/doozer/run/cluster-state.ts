@@ -11,16 +11,12 @@ export async function withTemporaryClient<T>(
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const { connect } = await import('../../../client/connect/index.ts');
-  const client = await connect({ ...(await connectOptions()), openTimeoutMs }).catch(
+  await using client = await connect({ ...(await connectOptions()), openTimeoutMs }).catch(
     (error: unknown) => {
       throw addHint(error);
     },
   );
-  try {
-    return await work(client);
-  } finally {
-    await client.close();
-  }
+  return await work(client);
 }
 
 /** Returns the titled status rows of the choice that any machine can make. */

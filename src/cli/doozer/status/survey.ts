@@ -47,12 +47,8 @@ export async function withNodeClient<T>(
   address: string,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const client = await context.connectTo(address, getTimeoutMs(context));
-  try {
-    return await work(client);
-  } finally {
-    await client.close();
-  }
+  await using client = await context.connectTo(address, getTimeoutMs(context));
+  return await work(client);
 }
 
 /**

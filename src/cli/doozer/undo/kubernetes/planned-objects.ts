@@ -57,8 +57,7 @@ export async function findPlannedObjects({ bodies, changes }: FilePlan): Promise
     const currentUid = current && parseMetadata(await bodies.read(current.body))?.uid;
     const isReplaced = metadata !== null && currentUid !== undefined && currentUid !== metadata.uid;
     const root = findRoot(path);
-    const objects = clusters.get(root) ?? new PlannedObjects(root);
-    clusters.set(root, objects);
+    const objects = clusters.getOrInsertComputed(root, () => new PlannedObjects(root));
     objects.add({
       path,
       created: past.created,
