@@ -361,7 +361,10 @@ function checkErrors() {
  */
 function checkInvariants() {
   const page = 'docs/internals/invariants.md';
-  const asserted = new Set(allMatches(sourceText, /['"`]([A-Z]\d{1,2}): /g));
+  const treeChecks = filesUnder('sim/checkers/tree', '.ts').map(read);
+  const asserted = new Set(
+    allMatches([sourceText, ...treeChecks].join('\n'), /['"`]([A-Z]\d{1,2}): /g),
+  );
   const rows = read(page)
     .split('\n')
     .filter((line) => /^\| [A-Z]\d/.test(line))
