@@ -10,7 +10,6 @@ export type { Advice, ServerProgram } from './advice/types.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';
 export { AuthThrottle, toThrottleKey, unmapIpv4Address } from './auth-throttle.ts';
 export { backoffMs } from './backoff.ts';
-export { toBinaryString } from './binary-string.ts';
 export { ByteCollector } from './byte-collector.ts';
 export {
   compareText,
@@ -55,6 +54,9 @@ export {
   type WriteSource,
 } from './changes/purpose.ts';
 export { listAttempts, TransactionSplitter } from './changes/transaction-batches.ts';
+export { toBinaryString } from './display/binary-string.ts';
+export { formatBar, type ProgressReporter } from './display/progress.ts';
+export { quote, typographicQuotes, unquote } from './display/quoted.ts';
 export { formatDuration, parseDuration, parseLongDuration, timerMsMax } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {
@@ -141,8 +143,6 @@ export { memoryBudget, unlimitedBudget } from './memory-budget.ts';
 export { intendedOption, optionHint } from './option-names.ts';
 export type { Prng } from './prng.ts';
 export { createPrng } from './prng.ts';
-export { formatBar, type ProgressReporter } from './progress.ts';
-export { quote, typographicQuotes, unquote } from './quoted.ts';
 export {
   formatMembershipRefusal,
   formatRevisionMismatch,

@@ -13,10 +13,9 @@ import { undoChange } from './editing/undo-change.tsx';
 import { formatEtcdKey } from './etcd-keys.ts';
 import { formatNumber, formatTime } from './format.ts';
 import { Link } from './link.tsx';
-import { loadOperations } from './load-operations.ts';
+import { loadOperations, readChange } from './load-operations.ts';
 import { toUrl } from './paths.ts';
 import { isRestricted } from './session.ts';
-import { readChange } from './stored.ts';
 
 /** The minimum interval between requests for new changes, and the delay before a retry. */
 const pollMs = 500;

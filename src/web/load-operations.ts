@@ -16,3 +16,12 @@ export async function loadOperations(): Promise<Operations> {
 
 /** Call when the stream has reconnected, because the cluster or the user's permissions may have changed. */
 export const resetOperations = (): void => loaded?.resetReader();
+
+/** Returns a file's bodies before and after the change at a revision. */
+export const readChange = async ({
+  path,
+  revision,
+}: {
+  readonly path: string;
+  readonly revision: number;
+}) => (await loadOperations()).readChangeVersions(path, revision);

@@ -3,7 +3,6 @@ import { formatByteSize, sameBytes } from '../base/index.ts';
 import type { EncodedFile, FilePage } from '../server/api/web/page-types/index.ts';
 import { getJson, RequestError } from './api.ts';
 import { decodeBody } from './format.ts';
-import { loadOperations } from './load-operations.ts';
 
 /** A version of a file. If the file does not exist, `bytes` is `null` and `revision` is 0. */
 export type Version = {
@@ -59,15 +58,6 @@ export async function readPath(path: string): Promise<{ version: Version; below:
     },
   };
 }
-
-/** Returns a file's bodies before and after the change at a revision. */
-export const readChange = async ({
-  path,
-  revision,
-}: {
-  readonly path: string;
-  readonly revision: number;
-}) => (await loadOperations()).readChangeVersions(path, revision);
 
 /** Overestimates by up to two bytes. */
 export const getBodyBytes = ({ bodyBase64 }: { bodyBase64: string }): number =>

@@ -1,6 +1,6 @@
 // @slow
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { quote, unquote } from '../../src/base/quoted.ts';
+import { quote, unquote } from '../../src/base/display/quoted.ts';
 import { doozer } from '../../src/cli/doozer/main.ts';
 import { formatPrettyLine } from '../../src/io/system/logger.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';

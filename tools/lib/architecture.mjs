@@ -52,7 +52,7 @@ export const modules = {
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'server/node'], npm: [] },
   'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'client', 'server/api/rpc'], npm: [] },
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
-  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/locks', 'core/health', 'core/secrets', 'core/tree', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
+  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/tree', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/listeners':   { kind: 'system', may: ['base', 'core/health', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http'], npm: ['ws', 'prom-client'] },
   'server/api/web/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/secrets', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web'], npm: ['ws'] },
   'server/api/etcd/grpc':   { kind: 'ported', may: ['base', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'server/api/rpc', 'server/api/etcd'], npm: [] },
@@ -86,9 +86,9 @@ export const areas = {
   client: ['base', 'core', 'protocol', 'io'],
   server: ['base', 'core', 'protocol', 'io', 'client'],
   agent: ['base', 'core', 'protocol', 'io', 'client'],
-  operations: ['base', 'core', 'protocol', 'client', 'agent'],
+  operations: ['base', 'core', 'protocol', 'io', 'client', 'agent'],
   cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent', 'operations'],
-  web: ['base', 'core', 'protocol', 'io', 'client', 'server', 'operations'],
+  web: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent', 'operations'],
 };
 
 const names = Object.keys(modules);

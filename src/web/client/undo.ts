@@ -22,8 +22,8 @@ import { formatCount, formatNumber } from '../format.ts';
 import { canWrite } from '../session.ts';
 import { isSameBody } from '../stored.ts';
 import { openWriter, toPartialFailure, toRequestError, withReader } from './connection.ts';
-import { checkValues } from './operations.ts';
 import type { Objection } from './programs.ts';
+import { checkValues } from './programs.ts';
 
 export type StepOutcome = 'applied' | 'excluded' | 'conflict' | 'lastCopy';
 

@@ -9,8 +9,8 @@ import { beginUndo, deleteFile, describeFailure, RequestError, writeFile } from 
 import { ChangedSettings } from '../changed-settings.tsx';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
-import { loadOperations } from '../load-operations.ts';
-import { isSameBody, readChange, readPath } from '../stored.ts';
+import { loadOperations, readChange } from '../load-operations.ts';
+import { isSameBody, readPath } from '../stored.ts';
 import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { writeOnce } from './first-attempt.ts';

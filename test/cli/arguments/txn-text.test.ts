@@ -1,8 +1,8 @@
 // The text syntax of transactions, and the positions in its error messages.
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { quote, unquote } from '../../../src/base/display/quoted.ts';
 import { utf8 } from '../../../src/base/index.ts';
-import { quote, unquote } from '../../../src/base/quoted.ts';
 import { parseTransaction } from '../../../src/cli/doozer/txn/txn-text.ts';
 import * as library from '../../../src/client/connect/index.ts';
 

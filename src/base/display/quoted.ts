@@ -1,6 +1,6 @@
+import { utf8 } from '../bytes.ts';
+import { decodeExactUtf8, escapeControls } from '../text.ts';
 import { toBinaryString } from './binary-string.ts';
-import { utf8 } from './bytes.ts';
-import { decodeExactUtf8, escapeControls } from './text.ts';
 
 /*
  * Quoting for byte strings. Text appears as is, with the escapes \" \\ \n \r \t, and \xNN for other
