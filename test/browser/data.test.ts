@@ -361,10 +361,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
     ]);
   });
 
-  test('undoes a whole deletion, except for locks, huge files and paths that are in use again', async () => {
+  test('undoes a whole deletion, except for locks and paths that are in use again', async () => {
     await fill('/gone', 60);
     await set('/gone/30', 'x'.repeat(1024 * 1024));
-    const { 7: _, 30: _tooLarge, ...before } = await readAll('/gone');
+    const { 7: _, ...before } = await readAll('/gone');
     await site.client.lock('/gone/lock', { lengthMs: 600_000 });
     await site.client.deleteTree('/gone');
     await pressAt('/gone', 'Undo deletion');
@@ -372,9 +372,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await set('/gone/5', 'newer');
     await set('/gone/7/below', 'newer');
     await page.click('dialog .confirm');
-    await waitForNotice('Undid 57 of 61 files');
+    await waitForNotice('Undid 58 of 61 files');
     expect(await page.textContent('.notice')).toMatch(
-      /\/gone\/lock.*\/gone\/5, \/gone\/7: .*\/gone\/30: .*doozer undo \/gone .* --allow later-writes/,
+      /\/gone\/lock.*\/gone\/5, \/gone\/7: .*doozer undo \/gone .* --allow later-writes/,
     );
     expect(await readAll('/gone')).toEqual({ ...before, 5: 'newer', '7/below': 'newer' });
   });
