@@ -62,7 +62,7 @@ export async function writeData(client: Client, ports: Ports): Promise<DataIds> 
     await callEtcd(ports, methods.put, { key: `large/${i}`, value: largeValue });
   }
   const catalogIndex = await queryCatalog(ports);
-await client.set('/large/0', largeValue);
+  await client.set('/large/0', largeValue);
   return {
     lease: lease.id,
     catalogIndex,

@@ -283,7 +283,13 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('the cluster page shows members, the leader, the timeline, three charts and alarms with their next command', async () => {
     const alarms = new Alarms();
     const backup = { state: 'copying', store: 's3://b/p', newestMs: 1000, behindMs: 0 };
-    const unset = { trouble: null, restoreMs: null, proofTrouble: null, provedMs: null, keyFingerprint: null };
+    const unset = {
+      trouble: null,
+      restoreMs: null,
+      proofTrouble: null,
+      provedMs: null,
+      keyFingerprint: null,
+    };
     const host = { ...quietHost(), alarms, backupStatus: () => ({ ...backup, ...unset }) };
     const { served, at } = await openWeb({ host });
     const { node } = served;

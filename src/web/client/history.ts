@@ -1,5 +1,6 @@
 import { limits } from '../../base/index.ts';
 import type { Path } from '../../core/paths/index.ts';
+import { ignoreErrors } from '../../operations/errors.ts';
 import { type ChangesPage, describeChanges } from '../../operations/history/changes.ts';
 import {
   type HistoryPage,
@@ -7,17 +8,21 @@ import {
   readLatestChanges,
   readVersions,
 } from '../../operations/history/pages.ts';
-import { ignoreErrors } from '../../operations/errors.ts';
 import { withReader } from './connection.ts';
 
 /** A path that the user may not read looks like one without changes. */
-export const readHistoryPage = (path: string, range: Partial<RevisionRange>): Promise<HistoryPage> =>
+export const readHistoryPage = (
+  path: string,
+  range: Partial<RevisionRange>,
+): Promise<HistoryPage> =>
   withReader(async (client) => {
     const page = await readLatestChanges(client, path as Path, range, limits.webPastEvents).catch(
       ignoreErrors('ERR_ACCESS_DENIED'),
     );
     const from = range.min ?? 1;
-    return page ?? { entries: [], from, to: await client.revision(), isOldest: true, gapsThrough: 0 };
+    return (
+      page ?? { entries: [], from, to: await client.revision(), isOldest: true, gapsThrough: 0 }
+    );
   });
 
 export const readChangeNotes = (path: string, range: RevisionRange): Promise<ChangesPage> =>

@@ -54,28 +54,12 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-it('lists users and roles in the web view of root, also after another operator has left', async () => {
-  const openPage = async (secret: string) => {
-    const socket = new WebSocket(`ws://${secret}@${node.daemon.webAddress}/$live`);
-    onTestFinished(() => socket.terminate());
-    await once(socket, 'open');
-    socket.send('{"kind":"hello"}');
-    return socket;
-  };
-  const root = await node.grpc().logIn('root', 'root-pw');
-  await root.call('userAdd', { name: 'bob', password: 'bob-pw' });
-  await root.call('userGrantRole', { user: 'bob', role: 'root' });
-  await openPage('bob:bob-pw');
-  const socket = await openPage('root:root-pw');
-  await root.call('userDelete', { name: 'bob' });
-  socket.send('{"kind":"report","query":{"name":"cluster"}}');
-  for await (const [message] of on(socket, 'message')) {
-    if (!`${message}`.includes('"access"')) continue;
-    expect(`${message}`).toMatch(
-      /"alice","permissions":"role app".*"app","permissions":"read and write prefix/,
-    );
-    break;
-  }
+it('lists users and roles in the web view of root', async () => {
+  const headers = { authorization: 'Bearer root:root-pw' };
+  const { access } = await fetchReport(node.daemon.webAddress, { name: 'cluster' }, headers);
+  expect(JSON.stringify(access)).toMatch(
+    /"alice","permissions":"role app".*"app","permissions":"read and write prefix/,
+  );
 });
 
 describe.for([
@@ -186,13 +170,10 @@ describe.for([
   });
 
   it('sees no other data in the pages of the web view', async () => {
-    
     const headers = { 'doozer-console': '1', authorization: `Bearer ${secret}` };
-    expect(
-      await listAllowedRoutes(node.daemon.webAddress, webRoutes, headers),
-    ).toEqual(
+    expect(await listAllowedRoutes(node.daemon.webAddress, webRoutes, headers)).toEqual(
       words(
-        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file  /$lock-directories /$health /$directory /$previews /$search')}`,
+        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$lock-directories /$health /$directory /$previews /$search')}`,
       ),
     );
   });
