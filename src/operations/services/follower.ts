@@ -1,7 +1,15 @@
-import { applyServiceChange, type Client } from '../../client/index.ts';
+import { limits } from '../../base/index.ts';
+import {
+  applyServiceChange,
+  type Client,
+  type Listing,
+  toServiceFile,
+  type WalkedFile,
+} from '../../client/index.ts';
 import type { Path } from '../../core/paths/index.ts';
 import { isWeightPath, ServiceTable, TableReloads, weightFile } from '../../core/services/index.ts';
 import { ignoreErrors } from '../errors.ts';
+import { sleep } from '../sleep.ts';
 import { toInstancesGlob } from './services.ts';
 
 /** A table of services that a caller brings up to date at its own pace. */
@@ -12,6 +20,7 @@ export class ServiceFollower {
   readonly #glob: string;
   readonly #weightRevisionByPath = new Map<string, number>();
   #revision: number | null = null;
+  #hasLoaded = false;
 
   /** Follows all services, or only `service`. */
   constructor(client: Client, service?: string) {
@@ -50,11 +59,33 @@ export class ServiceFollower {
 
   async #reload(nowMs: number): Promise<void> {
     const listing = this.#client.walk(this.#glob);
-    const files = await listing.toArray();
-    applyServiceChange(this.table, { kind: 'all', files }, nowMs);
+    const isEmpty = !this.#hasLoaded;
+    this.#hasLoaded = true;
+    const files = await (isEmpty ? this.#fill(listing) : listing.toArray());
+    if (!isEmpty) applyServiceChange(this.table, { kind: 'all', files }, nowMs);
     this.#weightRevisionByPath.clear();
     for (const file of files) this.#recordWeight(file);
     this.#revision = listing.at;
+  }
+
+  /** Parses each page while the node prepares the next. */
+  async #fill(listing: Listing<WalkedFile>): Promise<WalkedFile[]> {
+    const files: WalkedFile[] = [];
+    let parsedCount = 0;
+    const parse = (): void => {
+      for (const file of files.slice(parsedCount)) this.table.set(toServiceFile(file));
+      parsedCount = files.length;
+    };
+    for (;;) {
+      const isPageEnd = files.length - parsedCount >= limits.pageEntriesMax;
+      const next = isPageEnd
+        ? (await Promise.all([listing.next(), sleep(0).then(parse)]))[0]
+        : await listing.next();
+      if (next.done) break;
+      files.push(next.value);
+    }
+    parse();
+    return files;
   }
 
   #recordWeight({ path, revision }: { readonly path: string; readonly revision: number }): void {

@@ -7,9 +7,17 @@ import { OperationError } from '../../operations/errors.ts';
 import { RequestError, toSocketUrl } from '../api.ts';
 import { fetchTicket } from '../session.ts';
 
+// A timer would delay each request by up to 4 ms, and by a second in a hidden tab.
+const soonTasks: (() => void)[] = [];
+const soonChannel = new MessageChannel();
+soonChannel.port1.onmessage = () => soonTasks.shift()?.();
+
 const clock: Clock = {
   now: () => performance.now(),
-  soon: (then) => void setTimeout(then),
+  soon: (then) => {
+    soonTasks.push(then);
+    soonChannel.port2.postMessage(null);
+  },
   after: (ms, then) => {
     const timer = setTimeout(then, ms);
     return { cancel: () => clearTimeout(timer) };
