@@ -1,6 +1,7 @@
 import { RequestError } from './api.ts';
+import type * as operations from './client/operations.ts';
 
-export type Operations = typeof import('./client/operations.ts');
+export type Operations = typeof operations;
 
 let loaded: Operations | null = null;
 
