@@ -35,7 +35,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   watchTransactions: (client, bounds) =>
     client.watchTransactions('/a', { from: 1, ...bounds }).next(),
   config: (client, bounds) =>
-    client.config('/a', { '~standard': { validate: () => ({}) } }, bounds),
+    client.config('/a.json', { '~standard': { validate: () => ({}) } }, bounds),
   follow: (client, bounds) => client.follow('/a', bounds).next(),
   service: (client, bounds) => client.service('a', bounds),
   register: (client, bounds) => client.register('a', { address: '10.0.0.5:80' }, bounds),

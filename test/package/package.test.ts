@@ -142,7 +142,7 @@ describe('the package, installed into an empty project', () => {
       import { z } from 'zod';
       import * as v from 'valibot';
       const a: number = (await client.config('/a', z.object({ port: z.number() }))).value.port;
-      const b: boolean[] = (await client.config('/a', v.object({ b: v.array(v.boolean()) }))).value.b;
+      const b: boolean[] = (await client.config('/a.yaml', v.object({ b: v.array(v.boolean()) }))).value.b;
       // @ts-expect-error
       const c: string | undefined = await client.getJson('/a', z.number());
       const d = await client.getJson('/a', { schema: v.number(), local: true });

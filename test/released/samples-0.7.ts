@@ -88,6 +88,7 @@ sample(
 /** Rejects the port 0, which the cluster has stored since the caches were written. */
 const schema = {
   '~standard': {
+    jsonSchema: { input: () => ({}) },
     validate: (value) =>
       Number(value.db.port) > 0 ? { value } : { issues: [{ message: 'is 0' }] },
   },

@@ -12,8 +12,6 @@ type Place = {
   /** The types that other fitting options give it, in case the schema rejects the chosen ones. */
   readonly alternatives: readonly Option[];
   readonly isRequired: boolean;
-  /** True if a fallback or a union above may drop the part without an error. */
-  readonly mayBeDropped: boolean;
 };
 
 export function convert(root: Part, types: DeclaredTypes, nextTurn: NextTurn): Promise<void> {
@@ -21,7 +19,6 @@ export function convert(root: Part, types: DeclaredTypes, nextTurn: NextTurn): P
     options: types.listOptions(types.root),
     alternatives: [],
     isRequired: true,
-    mayBeDropped: !types.showsFallbacks,
   });
 }
 
@@ -39,14 +36,9 @@ class Conversion {
   async visit(part: Part, place: Place): Promise<void> {
     await this.#step();
     const all = [...place.options, ...place.alternatives];
-    const mayBeDropped = place.mayBeDropped || all.some(({ hasFallback }) => hasFallback);
-    if (all.length === 0) {
-      for (const one of part.listDescendants([part])) one.isSettled = !mayBeDropped;
-    } else if (part.readings !== null) {
-      convertFile(part, part.readings, { ...place, mayBeDropped });
-    } else if (!all.some(isUndeclared)) {
-      await this.#convertDirectory(part, { ...place, mayBeDropped });
-    }
+    if (part.readings !== null) convertFile(part, part.readings, place);
+    else if (all.every(isUndeclared)) keepAsText(part, all.length > 0);
+    else await this.#convertDirectory(part, place);
   }
 
   async #convertDirectory(directory: Part, place: Place): Promise<void> {
@@ -56,17 +48,10 @@ class Conversion {
     ];
     const [best, ...others] = new Set(chosen);
     if (best === undefined) {
-      directory.shapes = directory.shapes.filter((shape) => shape !== 'listWithoutGaps');
+      keepAsText(directory, place.options.some(isUndeclared));
       return;
     }
-    const isUnion =
-      others.length > 0 ||
-      place.options.some(
-        (one) => one !== best && one.type === best.type && this.#matchesConstants(directory, one),
-      );
     directory.shapes = [...new Set(chosen.flatMap((one) => this.#listShapes(directory, one)))];
-    directory.isDeclared = true;
-    directory.isSettled = directory.shapes.length === 1 && !place.mayBeDropped;
     const required = new Set(best.required);
     for (const child of directory.children.values()) {
       if (chosen.some((option) => toKey(child, option) !== child.name)) child.unescape();
@@ -74,7 +59,6 @@ class Conversion {
         options: this.#listMemberOptions(best, child),
         alternatives: [...new Set(others.flatMap((one) => this.#listMemberOptions(one, child)))],
         isRequired: required.has(toKey(child, best)) && others.length === 0,
-        mayBeDropped: place.mayBeDropped || isUnion,
       });
     }
     this.#addMissingKeys(directory, best, []);
@@ -82,22 +66,14 @@ class Conversion {
 
   /** An empty list or object stores no file, so a required one that is missing is empty. */
   #addMissingKeys(directory: Part, option: Option, above: readonly Option[]): void {
-    directory.declaredKeys = option.members;
-    // zod does not count a key with a `preprocess` as required.
-    const undeclared = [...(option.type === 'object' ? option.members.keys() : [])].filter((key) =>
-      this.#listOptionsAt(option, key).some(isUndeclared),
-    );
-    for (const key of listMissingKeys(directory, [...option.required, ...undeclared])) {
+    for (const key of listMissingKeys(directory, option.required)) {
       const options = this.#listOptionsAt(option, key);
-      // Only a validation can tell whether these accept a missing key.
-      const isOpen = options.some(mayBeMissing);
+      if (options.some(mayBeMissing)) continue;
       const empty = this.#findEmpty(options, above) ?? options.find(isContainer);
-      if (!isOpen && (empty === undefined || above.includes(empty))) continue;
+      if (empty === undefined || above.includes(empty)) continue;
       const child = directory.addChild(key, null);
-      if (isOpen || empty === undefined) continue;
       const types = new Set([empty, ...options.filter(isContainer)].map(({ type }) => type));
       child.shapes = [...types].map((type) => (type === 'array' ? 'list' : 'object'));
-      child.isDeclared = true;
       this.#addMissingKeys(child, empty, [...above, empty]);
     }
   }
@@ -232,49 +208,62 @@ const listMissingKeys = (directory: Part, keys: readonly string[]): string[] =>
     (key) => !directory.children.has(key) && !directory.escapedChildren?.has(key),
   );
 
+/** Leaves each file only its text, and each directory only the shape that its names suggest. */
+function keepAsText(top: Part, isUntyped: boolean): void {
+  for (const part of top.listDescendants([top])) {
+    if (part.readings === null) part.shapes = part.shapes.slice(0, 1);
+    else if (part.text !== null) {
+      part.readings = [part.text];
+      part.isUntyped = isUntyped;
+    }
+  }
+}
+
 function convertFile(file: Part, readings: readonly unknown[], place: Place): void {
   const all = [...place.options, ...place.alternatives];
-  const isNumber =
-    readings.some((reading) => typeof reading === 'number') &&
-    all.some(({ constants, type }) => type === 'number' && constants === null);
-
+  const takesAny = (type: string): boolean =>
+    all.some((option) => option.type === type && option.constants === null);
+  const isNumber = readings.some((reading) => typeof reading === 'number') && takesAny('number');
   const isNamed =
     all.some(({ constants }) => file.text !== null && constants?.has(file.text)) &&
     place.alternatives.length === 0;
-  // Otherwise a 0 that breaks a rule for numbers would become `false`.
-  const allowed =
-    isNumber || isNamed ? readings.filter((reading) => typeof reading !== 'boolean') : readings;
+  const isString = file.text !== 'null' && takesAny('string');
+  const allowed = readings.filter((reading) => {
+    // Otherwise a 0 that breaks a rule for numbers would become `false`.
+    if (typeof reading === 'boolean') return !isNumber && !isNamed;
+    // Otherwise an empty password that breaks a rule for strings would select the default.
+    return !isString || (reading !== null && reading !== undefined);
+  });
   const selected = new Set([
     ...selectReadings(allowed, place.options, place.isRequired),
     ...selectReadings(allowed, place.alternatives, place.isRequired),
   ]);
-  file.readings = selected.size > 0 ? [...selected] : allowed;
-  file.isDeclared = !all.some(isUndeclared);
-  file.isSettled =
-    file.isDeclared &&
-    !place.mayBeDropped &&
-    file.readings.length === 1 &&
-    (file.toValue() === undefined || all.some((option) => hasType(file.toValue(), option)));
+  if (selected.size === 0) {
+    keepAsText(file, all.some(isUndeclared));
+    return;
+  }
+  if (file.text !== null && all.some(isUndeclared)) selected.add(file.text);
+  file.readings = [...selected];
 }
 
-/** Returns the readings that have the type of an option, in their own order. */
+/** Returns the readings that have the declared type of an option, in their own order. */
 function selectReadings(
   readings: readonly unknown[],
   options: readonly Option[],
   isRequired: boolean,
 ): unknown[] {
-  const takesAll = options.some(
+  const coercesText = options.some(
     (option) => option.isCoerced && !readings.some((reading) => hasType(reading, option)),
   );
   return readings.filter((reading) =>
     reading === undefined && !isRequired
-      ? options.length > 0
-      : takesAll || options.some((option) => hasType(reading, option)),
+      ? !options.every(isUndeclared)
+      : (coercesText && typeof reading === 'string') ||
+        options.some((option) => hasType(reading, option)),
   );
 }
 
 function hasType(reading: unknown, { constants, type }: Option): boolean {
   if (constants !== null) return constants.has(reading);
-  const own = reading === null ? 'null' : Array.isArray(reading) ? 'array' : typeof reading;
-  return type === null || type === own;
+  return type === (reading === null ? 'null' : Array.isArray(reading) ? 'array' : typeof reading);
 }

@@ -1,4 +1,5 @@
 // Reads the types that a schema declares through Standard JSON Schema.
+import { errorMessage } from '../../base/index.ts';
 import { guardPromises } from './promise-guard.ts';
 import type { Schema } from './schema.ts';
 
@@ -24,12 +25,14 @@ export type JsonSchema = {
   isCoerced?: boolean;
   isOptional?: boolean;
   isLoose?: boolean;
+  /** The digits of the bigint constants, because zod copies its result as JSON. */
+  bigints?: readonly string[];
   sides?: readonly JsonSchema[] | undefined;
 };
 
 /** One alternative of a declared type, without references, unions and intersections. */
 export type Option = {
-  /** A type of JSON, or `null` if the schema does not say. */
+  /** A type of JSON, `bigint`, or `null` if the schema does not say. */
   readonly type: string | null;
   readonly constants: ReadonlySet<unknown> | null;
   /** The keys of an object, or the positions of a tuple. */
@@ -54,16 +57,25 @@ type ZodDefinition = {
 type ZodSchema = { readonly _zod: { readonly def: ZodDefinition } };
 type ValibotSchema = {
   readonly type: string;
+  readonly literal?: unknown;
+  readonly options?: readonly unknown[];
   readonly getter?: (input: unknown) => unknown;
   readonly entries?: Readonly<Record<string, object>>;
 };
 
+function markBigints(jsonSchema: JsonSchema, values: readonly unknown[]): void {
+  const bigints = values.filter((value) => typeof value === 'bigint');
+  if (bigints.length > 0) jsonSchema.bigints = bigints.map(String);
+}
+
 function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): void {
   const { jsonSchema } = context;
   const { coerce, in: first, type, values } = context.zodSchema._zod.def;
-  // zod declares the result of a `preprocess` or `success`, and a bigint literal as a number.
-  const isResult = first?._zod.def.type === 'transform' || type === 'success';
-  if (isResult || values?.some((one) => typeof one === 'bigint')) jsonSchema.isUndeclared = true;
+  // zod declares the result of a `preprocess` or `success`.
+  if (first?._zod.def.type === 'transform' || type === 'success') jsonSchema.isUndeclared = true;
+  if (type === 'bigint') jsonSchema.type = 'bigint';
+  // zod declares a bigint literal as a number.
+  markBigints(jsonSchema, values ?? []);
   // zod later merges them into one object, which no longer shows that a side is loose.
   if (type === 'intersection') jsonSchema.sides = jsonSchema.allOf;
   if (type === 'catch') jsonSchema.hasFallback = true;
@@ -77,6 +89,9 @@ function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSc
   const { jsonSchema, valibotSchema } = context;
   // Such a `lazy` chooses the type by the value.
   if (valibotSchema.getter?.length) jsonSchema.isUndeclared = true;
+  if (valibotSchema.type === 'bigint') jsonSchema.type = 'bigint';
+  const { literal, options = [literal] } = valibotSchema;
+  markBigints(jsonSchema, options);
   if (valibotSchema.type === 'loose_object') jsonSchema.isLoose = true;
   if ('fallback' in valibotSchema) jsonSchema.hasFallback = true;
   // valibot does not call this for a pipe, so the fallback of one shows only in its object.
@@ -86,9 +101,14 @@ function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSc
     jsonSchema.isOptional = true;
 }
 
-/** The `base` of a list with fixed last items would give those the wrong type. */
-const approximateArkType = ({ base, code }: { base: JsonSchema; code: string }): JsonSchema =>
-  code === 'arrayPostfix' ? {} : base;
+type ArkTypeGap = { base: JsonSchema; code: string; domain?: string; unit?: unknown };
+
+function approximateArkType({ base, code, domain, unit }: ArkTypeGap): JsonSchema {
+  if (domain === 'bigint') return { ...base, type: 'bigint' };
+  if (typeof unit === 'bigint') return { ...base, const: unit };
+  // The `base` of a list with fixed last items would give those the wrong type.
+  return code === 'arrayPostfix' ? {} : base;
+}
 
 /** Without these, a library throws for a type that JSON lacks, and hides its fallbacks. */
 const optionsByVendor: ReadonlyMap<unknown, object> = new Map<unknown, object>([
@@ -105,8 +125,6 @@ const undeclared = toOption(anything, null);
 
 export class DeclaredTypes {
   readonly root: JsonSchema;
-  /** False if any value may have a fallback that the JSON Schema does not show. */
-  readonly showsFallbacks: boolean;
   /** False if any item of a list may be optional. */
   readonly showsOptionalItems: boolean;
   readonly #options = new WeakMap<JsonSchema, readonly Option[]>();
@@ -114,7 +132,6 @@ export class DeclaredTypes {
 
   constructor(root: JsonSchema, vendor: unknown) {
     this.root = root;
-    this.showsFallbacks = vendor === 'zod' || vendor === 'arktype';
     this.showsOptionalItems = vendor === 'zod' || vendor === 'valibot';
   }
 
@@ -175,7 +192,13 @@ export class DeclaredTypes {
 }
 
 function toOption(node: JsonSchema, type: string | null): Option {
-  const constants = 'const' in node ? [node.const] : node.enum;
+  const declared = 'const' in node ? [node.const] : node.enum;
+  const constants = node.bigints
+    ? [
+        ...node.bigints.map(BigInt),
+        ...(declared ?? []).filter((one) => !node.bigints?.includes(String(one))),
+      ]
+    : declared;
   const others = type === 'array' ? (node.items ?? !node.prefixItems) : node.additionalProperties;
   const rest = others === true || node.patternProperties ? anything : others || null;
   const recordKeys = (node.propertyNames?.enum ?? [node.propertyNames?.const]).filter(
@@ -228,7 +251,8 @@ type StandardProperties = {
   readonly jsonSchema?: { readonly input: (options: object) => JsonSchema };
 };
 
-const typesBySchema = new WeakMap<Schema, DeclaredTypes | null>();
+/** An error says why the library could not produce a JSON Schema. */
+const typesBySchema = new WeakMap<Schema, DeclaredTypes | Error>();
 
 /** Returns `null` if the schema has no JSON Schema, or its library cannot produce one. */
 export async function findDeclaredTypes(schema: Schema): Promise<DeclaredTypes | null> {
@@ -236,8 +260,28 @@ export async function findDeclaredTypes(schema: Schema): Promise<DeclaredTypes |
   if (jsonSchema !== undefined && !typesBySchema.has(schema)) {
     const options = { target: 'draft-2020-12', libraryOptions: optionsByVendor.get(vendor) };
     // The conversion calls the schema's functions for defaults and lazy types.
-    const root = await guardPromises(() => jsonSchema.input(options)).catch(() => null);
-    typesBySchema.set(schema, root ? new DeclaredTypes(root, vendor) : null);
+    const result = await guardPromises(() => jsonSchema.input(options)).then(
+      (root) => new DeclaredTypes(root, vendor),
+      (cause: unknown) => new Error(errorMessage(cause)),
+    );
+    typesBySchema.set(schema, result);
   }
-  return typesBySchema.get(schema) ?? null;
+  const types = typesBySchema.get(schema);
+  return types instanceof DeclaredTypes ? types : null;
+}
+
+const remedyByVendor: ReadonlyMap<unknown, string> = new Map([
+  ['valibot', 'wrap it in toStandardJsonSchema of @valibot/to-json-schema'],
+  ['zod', 'use "zod" 4.2 or later instead of zod 3 or "zod/mini"'],
+]);
+
+/** Says why `findDeclaredTypes` has returned `null`, and what would help. */
+export function explainMissingTypes(schema: Schema): string {
+  const { vendor } = schema['~standard'] as StandardProperties;
+  const subject = vendor === undefined ? 'this schema' : `this schema of "${vendor}"`;
+  const failure = typesBySchema.get(schema);
+  if (failure instanceof Error)
+    return `${subject} fails to produce its JSON Schema (${failure.message}); correct that`;
+  const remedy = remedyByVendor.get(vendor) ?? 'use a schema that implements Standard JSON Schema';
+  return `${subject} declares none; ${remedy}`;
 }

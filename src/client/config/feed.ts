@@ -86,13 +86,19 @@ export class ConfigFeed<Value> {
    * @throws ERR_CANCELLED, or the error that ended the updates.
    */
   async catchUp(revision: number, signal?: AbortSignal): Promise<void> {
-    const { closing, live, path } = this.#deps;
+    const { clock, closing, live, path } = this.#deps;
     const hasReached = (snapshot: Snapshot | null): boolean =>
       (snapshot?.through ?? -1) >= revision;
     if (hasReached(live.settled)) return;
     const waiting = new AbortController();
     for (const each of [closing.signal, signal]) if (each) forwardAbort(waiting, each);
     try {
+      if (!hasReached(live.latest))
+        await live.waitBriefly(
+          () => hasReached(live.latest) || waiting.signal.aborted,
+          clock,
+          eventWaitMs,
+        );
       // The watch has no event for a revision that changed other files, so a read must show that.
       const stored = hasReached(live.latest)
         ? null

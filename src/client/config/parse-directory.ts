@@ -1,85 +1,99 @@
 // Turns the files of a directory into the object that a schema expects: one walk by the declared
-// types, and one validation. A part whose type leaves several forms is tried in its next one if the
-// schema rejects it. `undeclared` finds out by further validations what a schema does not declare.
+// types, and one validation. A part that is declared with several types is tried in its next one if
+// the schema rejects it.
 import { convert } from './convert.ts';
-import { findDeclaredTypes } from './declared-types.ts';
-import { describeDoubts } from './doubts.ts';
+import { explainMissingTypes, findDeclaredTypes } from './declared-types.ts';
 import { buildParts, type Part, type StoredFile } from './parts.ts';
-import { readingsMax } from './readings.ts';
-import type { Schema } from './schema.ts';
-import type { NextTurn } from './turns.ts';
-import { avoidFallbacks } from './undeclared/fallbacks.ts';
-import { vendorsWithIssueKinds } from './undeclared/issues.ts';
-import {
-  checkBooleans,
-  checkInvented,
-  findEscapedKeys,
-  findTuples,
-  withdrawFalseDates,
-} from './undeclared/probes.ts';
-import { solveUnions } from './undeclared/unions.ts';
-import { advanceChoices, toError, Validator } from './validator.ts';
+import { runSchema } from './run-schema.ts';
+import { InvalidValueError, listIssueKeys, type Schema, type SchemaIssue } from './schema.ts';
+import { type NextTurn, visitInTurns } from './turns.ts';
 
-/** Ends the retries for a schema that reports ever deeper missing keys. */
-const extraRoundsMax = 100;
-
-type ParseHooks = {
-  /** Awaited between steps, so that a large directory does not block the event loop. */
-  readonly nextTurn?: NextTurn;
-  /** Receives at most one message, which names the files whose result may be unexpected. */
-  readonly onWarning?: (message: string) => void;
-};
+/** The schema's first message for each part that it has rejected. */
+type Rejected = ReadonlyMap<Part, string>;
 
 /**
- * Returns the value of the `files` below `directory`, which has no trailing slash.
+ * Returns the value of the `files` below `directory`, which has no trailing slash. It awaits `nextTurn`
+ * between steps, so that a large directory does not block the event loop.
  *
- * @throws InvalidValueError; TypeError if the types can be neither read nor found out; or what the schema throws.
+ * @throws InvalidValueError; TypeError if the schema declares no types; or what the schema throws.
  */
 export async function parseDirectory<Value>(
   schema: Schema<Value>,
   directory: string,
   files: readonly StoredFile[],
-  { nextTurn = () => Promise.resolve(), onWarning }: ParseHooks = {},
+  nextTurn: NextTurn,
 ): Promise<Value> {
   const root = await buildParts(directory, files, nextTurn);
   const types = await findDeclaredTypes(schema);
-  const { vendor } = schema['~standard'] as { vendor?: string };
-  if (types !== null) await convert(root, types, nextTurn);
-  else if (vendor !== undefined && !vendorsWithIssueKinds.includes(vendor)) {
+  if (types === null) {
     throw new TypeError(
-      `Cannot read the directory ${directory || '/'}: files have no types, and this schema of "${vendor}" declares none; use a schema that implements Standard JSON Schema, or store the settings as one document, such as ${directory || '/config'}.yaml`,
+      `Cannot read the directory ${directory || '/'}: files have no types, and ${explainMissingTypes(schema)}, or store the settings as one document, such as ${directory || '/config'}.yaml`,
     );
   }
-  const validator = new Validator(schema, root, nextTurn);
-  await findTuples(validator);
-  let first = await findValid(validator);
-  if (withdrawFalseDates(first, validator)) first = await findValid(validator);
-  await checkInvented(first, validator);
-  const { value, ...ignored } = await avoidFallbacks(first, validator);
-  await checkBooleans(validator);
-
-  const warning = await describeDoubts(validator, value, ignored, types === null ? vendor : null);
-  if (warning !== '') onWarning?.(warning);
-  return value;
-}
-
-async function findValid<Value>(validator: Validator<Value>): Promise<Value> {
-  const searched = new Set<Part>();
-  const partCount = validator.root.listDescendants().length;
-  // A schema may report only one issue at a time.
-  for (let roundsLeft = extraRoundsMax + readingsMax * partCount; ;) {
-    await findEscapedKeys(validator);
-    const attempt = await validator.validate();
-    if ('value' in attempt) return attempt.value;
-    if (roundsLeft-- > 0 && advanceChoices(attempt.rejected)) continue;
-    const error = toError(attempt.rejected);
-    const parts = [...attempt.rejected.keys()];
-    // A record may allow only certain keys.
-    const renamed = parts.filter((part) => !part.parent?.isDeclared && part.unescape());
-    for (const part of renamed) part.messages.length = 0;
-    if (renamed.length > 0) continue;
-    if (parts.length === 0 || parts.some((part) => searched.has(part))) throw error;
-    for (const part of parts) searched.add(part);
-    if (!(await solveUnions(parts, validator))) throw error;
+  await convert(root, types, nextTurn);
+  // Each iteration uses up a form of a part.
+  for (;;) {
+    await nextTurn();
+    const input = root.toValue();
+    await nextTurn();
+    const result = await runSchema(schema, input);
+    await nextTurn();
+    if (!result.issues) return result.value;
+    const rejected = await findRejected(root, Array.from(result.issues), nextTurn);
+    if (!advanceChoices(rejected)) throw toError(rejected);
   }
 }
+
+async function findRejected(
+  root: Part,
+  issues: readonly SchemaIssue[],
+  nextTurn: NextTurn,
+): Promise<Rejected> {
+  const rejected = new Map<Part, string>();
+  const addIssue = (issue: SchemaIssue): void => {
+    const keys = listIssueKeys(issue);
+    const part = findPart(root, keys);
+    if (rejected.has(part)) return;
+    const inside = keys.slice(part.depth).join('.');
+    rejected.set(part, inside === '' ? issue.message : `${inside}: ${issue.message}`);
+  };
+  await visitInTurns(issues, addIssue, nextTurn);
+  return rejected;
+}
+
+/** Returns the part that the keys of an issue lead to. A missing key gets a part, so that the error names it. */
+function findPart(root: Part, keys: readonly string[]): Part {
+  let part = root;
+  for (const key of keys) {
+    // The remaining keys are inside a file of JSON.
+    if (part.readings !== null) break;
+    const known = part.findChild(key);
+    // A gap is a fault of the list, whose next shape closes it.
+    if (known === undefined && part.form !== 'object' && part.shapes.includes('listWithoutGaps'))
+      break;
+    part = known ?? part.addChild(key, null);
+  }
+  return part;
+}
+
+/** Moves the rejected parts to their next forms. Returns false if none had one left. */
+function advanceChoices(rejected: Rejected): boolean {
+  const open = new Set([...rejected.keys()].filter((part) => part.hasNextChoice));
+  let hasAdvanced = false;
+  for (const part of open) {
+    // A directory may be rejected only because of a file in it.
+    if (part.listDescendants().some((below) => open.has(below))) continue;
+    part.messages.push(rejected.get(part) ?? '');
+    part.choice = part.hasNextChoice ? part.messages.length : 0;
+    hasAdvanced ||= part.forms.length > 1;
+  }
+  return hasAdvanced || [...open].some((part) => part.hasNextChoice && part.forms.length > 1);
+}
+
+const toError = (rejected: Rejected): InvalidValueError =>
+  new InvalidValueError(
+    [...rejected].map(([part, message]) => {
+      const note = part.isUntyped ? ' (the schema declares no type for it, so it is text)' : '';
+      return { path: part.path || '/', message: `${part.describeRejection() || message}${note}` };
+    }),
+  );

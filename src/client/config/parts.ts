@@ -6,17 +6,12 @@ export type StoredFile = { readonly path: string; readonly body: Uint8Array };
 
 export type Shape = 'object' | 'list' | 'listWithoutGaps' | 'absent';
 
-/** Is called for each key that the schema looks up in a directory. */
-export type KeyListener = (directory: Part, key: string) => void;
-
-const missingKeyShapes: readonly Shape[] = ['absent', 'object', 'list'];
-
 /** The most items that a list of optional items may lack. */
 const missingItemsMax = 16;
 
 const ordinaryProperty = { configurable: true, enumerable: true, writable: true };
 
-/** A file, a directory, or a key that the schema misses, which may be an empty list or object. */
+/** A file, a directory, or a key that is not stored. */
 export class Part {
   readonly name: string;
   /** The key for which `import --escape-keys` writes this name, or `null` if that is the name itself. */
@@ -35,22 +30,13 @@ export class Part {
   readonly text: string | null;
   /** The readings of a file, or `null` for other parts. */
   readings: readonly unknown[] | null;
-  shapes = missingKeyShapes;
+  shapes: readonly Shape[] = ['absent'];
   /** The index of the current reading or shape. */
   choice = 0;
-  /** If defined, it is offered in place of the current reading. */
-  substitute: unknown;
   /** The schema's message for each choice that it has rejected. */
   readonly messages: string[] = [];
-  isStored = false;
-  /** True if the first form had an accepted type, but has broken a rule. */
-  hasBrokenRule = false;
-  /** The keys that the declared type of a directory names. */
-  declaredKeys: ReadonlyMap<string, unknown> | null = null;
-  /** True if the schema has declared the types of this part. */
-  isDeclared = false;
-  /** True if the declared types leave one form, which the schema cannot replace unnoticed. */
-  isSettled = false;
+  /** True for a file that is text because the schema declares no type for it. */
+  isUntyped = false;
   #key: string;
 
   constructor(parent: Part | null, name: string, body: Uint8Array | null) {
@@ -74,11 +60,9 @@ export class Part {
     return this.parent?.form === 'listWithoutGaps' ? String(this.position) : this.#key;
   }
 
-  /** Offers this part under its unescaped name from now on. Returns false if that changes nothing. */
-  unescape(): boolean {
-    const previous = this.#key;
-    this.#key = this.unescapedName ?? previous;
-    return this.#key !== previous;
+  /** Offers this part under its unescaped name. */
+  unescape(): void {
+    this.#key = this.unescapedName ?? this.name;
   }
 
   findChild(key: string): Part | undefined {
@@ -88,11 +72,6 @@ export class Part {
 
   get hasNextChoice(): boolean {
     return this.messages.length < this.forms.length;
-  }
-
-  /** True for a key that is not stored, and that no declared type has made a list or an object. */
-  get isMissing(): boolean {
-    return this.readings === null && this.shapes[0] === 'absent';
   }
 
   /** The readings of a file, or the shapes of another part. */
@@ -105,51 +84,26 @@ export class Part {
     return this.readings === null ? (this.shapes[this.choice] ?? null) : null;
   }
 
-  toValue(onKey?: KeyListener): unknown {
-    if (this.substitute !== undefined) return this.substitute;
+  toValue(): unknown {
     if (this.readings !== null) return this.readings[this.choice];
     const { form } = this;
     if (form === 'absent') return undefined;
     const container = (form === 'object' ? {} : []) as Record<string, unknown>;
     for (const child of form === 'listWithoutGaps' ? this.items : this.children.values()) {
       const { key } = child;
-      const value = child.toValue(onKey);
+      const value = child.toValue();
       if (value === undefined || (form !== 'object' && !isIndex(key))) continue;
       if (key !== '__proto__') container[key] = value;
       else Object.defineProperty(container, key, { ...ordinaryProperty, value });
     }
-    if (onKey === undefined) return container;
-    const notify = (key: string | symbol): void => {
-      if (typeof key === 'string') onKey(this, key);
-    };
-    return new Proxy(container, {
-      get: (target, key) => {
-        notify(key);
-        return Reflect.get(target, key);
-      },
-      has: (target, key) => {
-        if (!(key in target)) notify(key);
-        return key in target;
-      },
-    });
+    return container;
   }
 
-  /** Returns what is at this part's place in the schema's `output`. */
-  findIn(output: unknown): unknown {
-    if (this.parent === null) return output;
-    return (this.parent.findIn(output) as Record<string, unknown> | null | undefined)?.[this.key];
-  }
-
-  /** The later choices are guesses, whose messages would only confuse. */
+  /** The messages of further forms would only confuse. */
   describeRejection(): string {
     const [first = '', next = first] = this.messages;
     if (this.shapes.includes('listWithoutGaps')) return this.messages.at(-1) ?? '';
-    return this.isMissing || next === first ? first : `${first}; or if converted: ${next}`;
-  }
-
-  /** Returns the ancestor at `depth`, or this part if it is no deeper. */
-  findAncestor(depth: number): Part {
-    return this.parent !== null && this.depth > depth ? this.parent.findAncestor(depth) : this;
+    return next === first ? first : `${first}; or if converted: ${next}`;
   }
 
   listDescendants(found: Part[] = []): Part[] {
@@ -177,7 +131,6 @@ export async function buildParts(
   };
   await visitInTurns(files, addFile, nextTurn);
   const completePart = (part: Part): void => {
-    part.isStored = true;
     if (part.readings === null) setShapes(part);
     const key = unescapeName(part.name);
     if (key === null || part.parent === null || part.parent.children.has(key)) return;

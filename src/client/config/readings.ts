@@ -9,18 +9,21 @@ const booleanByWord: ReadonlyMap<string, boolean> = new Map([
 /** The numbers of JSON and YAML 1.2. */
 const numberPattern = /^(?:[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+|0o[0-7]+)$/;
 
-export const readingsMax = 5;
+/** The start of a string, list or object in JSON. An exception for each other file would be slow. */
+const jsonPattern = /^\s*["[{]/;
 
-/** Returns the readings in the order in which to try them. Text is first, so that digits can stay a string. */
+/** Returns the readings in the order in which to try them. Text is usually first, so that digits can stay a string. */
 export function listReadings(body: Uint8Array): unknown[] {
   const text = decodeText(body);
   if (text === null) return [body];
   const word = text.trim().toLowerCase();
   // Otherwise a nullable string could never be null.
   if (text === 'null') return [null, text];
-  const readings: unknown[] = [text];
+  // Otherwise a boolean that may also be a string would be the truthy "false".
+  const readings: unknown[] =
+    word === 'true' || word === 'false' ? [word === 'true', text] : [text];
   if (numberPattern.test(word)) readings.push(...listNumbers(word));
-  else readings.push(...parseJsonOrNothing(text));
+  else if (jsonPattern.test(text)) readings.push(...parseJsonOrNothing(text));
   if (booleanByWord.has(word)) readings.push(booleanByWord.get(word));
   if (['', '~', 'null'].includes(word)) readings.push(null, undefined);
   return [...new Set([...readings, text.trim()])];

@@ -1,5 +1,5 @@
 // Decides whether a configuration's files are a document or a directory, and parses them as such.
-import { decodeText, errorMessage, formatShellCommand, limits } from '../../base/index.ts';
+import { decodeText, errorMessage, formatShellCommand, limits, utf8 } from '../../base/index.ts';
 import {
   type DocumentFormat,
   documentEndings,
@@ -8,6 +8,7 @@ import {
 } from '../../core/documents/index.ts';
 import { findSecrets, secretMask } from '../../core/secrets/index.ts';
 import type { UnreadSetting } from '../../protocol/native/index.ts';
+import { findDeclaredTypes } from './declared-types.ts';
 import { DocumentParser, validateDocument } from './document.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
@@ -76,7 +77,7 @@ export class ConfigSource<Value> {
         `it is a file, not a directory; for a document, use a name that ends in ${documentEndings}`,
       );
     }
-    return parseDirectory(this.#schema, path, files, { nextTurn, onWarning });
+    return parseDirectory(this.#schema, path, files, nextTurn);
   }
 
   /** Returns the settings in valid files that the schema does not read, or `undefined` if that is unknown. */
@@ -91,12 +92,17 @@ export class ConfigSource<Value> {
     return listUnread(this.#schema, readSettings, nextTurn).catch(() => undefined);
   }
 
-  /** A document that does not exist yet is like an empty directory, which may have the same name. */
+  /** A document that does not exist yet is like an empty directory, which may have the same name, or else like `{}`. */
   async #parseMissingDocument(onWarning: ParseOptions['onWarning']): Promise<Value> {
     const path = this.#path;
     const advice = `create it with: ${formatShellCommand(['doozer', 'config', 'apply', path, 'FILE'])}`;
-    const hooks = { nextTurn: this.#deps.nextTurn };
-    const value = await parseDirectory(this.#schema, path, [], hooks).catch((error: unknown) => {
+    const { nextTurn } = this.#deps;
+    const empty = { path, body: utf8('{}'), format: 'json' } as const;
+    const parsing =
+      (await findDeclaredTypes(this.#schema)) === null
+        ? validateDocument(this.#schema, empty, new DocumentParser(), nextTurn)
+        : parseDirectory(this.#schema, path, [], nextTurn);
+    const value = await parsing.catch((error: unknown) => {
       if (!(error instanceof InvalidValueError)) throw error;
       const missing = { path, message: `the document does not exist; ${advice}` };
       throw new InvalidValueError([missing, ...error.issues]);

@@ -3,17 +3,7 @@ export type NextTurn = () => Promise<void>;
 
 const itemsPerTurn = 2000;
 
-/** Like `filter`, but lets the event loop run during a long list. */
-export async function filterInTurns<Item>(
-  items: readonly Item[],
-  isKept: (item: Item) => boolean,
-  nextTurn: NextTurn,
-): Promise<Item[]> {
-  const kept: Item[] = [];
-  await visitInTurns(items, (item) => isKept(item) && kept.push(item), nextTurn);
-  return kept;
-}
-
+/** Like `forEach`, but lets the event loop run during a long list. */
 export async function visitInTurns<Item>(
   items: readonly Item[],
   visit: (item: Item) => unknown,

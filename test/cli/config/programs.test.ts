@@ -279,6 +279,7 @@ test('a file in the place of an empty directory is rejected', async () => {
 describe('permissions', () => {
   const recording = (seen) => ({
     '~standard': {
+      jsonSchema: { input: () => ({}) },
       validate(value) {
         seen.push(value);
         return value.level === 'bad'

@@ -1,6 +1,7 @@
 // `config` and `getJson` with a real node, on what `doozer import` wrote.
+import { toStandardJsonSchema } from '@valibot/to-json-schema';
 import * as v from 'valibot';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { limits } from '../../../src/base/index.ts';
 import { ConfigSource } from '../../../src/client/config/source.ts';
@@ -18,12 +19,14 @@ const schemas = {
     ports: z.array(z.number()),
     db: z.object({ password: z.string(), weight: z.number() }),
   }),
-  valibot: v.object({
-    currency: v.picklist(['EUR', 'USD']),
-    isOpen: v.boolean(),
-    ports: v.array(v.number()),
-    db: v.object({ password: v.string(), weight: v.number() }),
-  }),
+  valibot: toStandardJsonSchema(
+    v.object({
+      currency: v.picklist(['EUR', 'USD']),
+      isOpen: v.boolean(),
+      ports: v.array(v.number()),
+      db: v.object({ password: v.string(), weight: v.number() }),
+    }),
+  ),
 };
 const shop = {
   currency: 'EUR',
@@ -79,7 +82,7 @@ test('a burst is validated in few steps, and a file in place of the directory is
   };
   const config = await client().config(
     '/burst',
-    { '~standard': { validate } },
+    { '~standard': { validate, jsonSchema: { input: () => ({}) } } },
     { onError: () => {} },
   );
   await client().count('/burst/n', 1);
@@ -112,37 +115,31 @@ test('a schema that throws causes a warning, and closing the client ends the cha
   expect(config.value.home.host).toBe('a');
 });
 
-test('a value that a fallback replaces causes one warning', async () => {
-  await fill('/caught', { port: 'x', name: 'a' });
-  const warnings = collectWarnings();
-  const schema = z.object({ port: z.number().catch(80), name: z.string() });
-  using config = await client().config('/caught', schema);
-  await client().set('/caught/name', 'b');
-  await until(() => config.value.name === 'b');
-  expect(warnings).toEqual([expect.stringMatching(/^\/caught\/port: The schema ignores/)]);
+test('a document that does not exist needs no declared types', async () => {
+  collectWarnings();
+  const schema = v.object({ port: v.optional(v.number(), 80) });
+  using config = await client().config('/absent.yaml', schema);
+  expect(config.value).toEqual({ port: 80 });
 });
 
-test('close interrupts a search for readings, and reports nothing', async () => {
-  await fill('/closed', { port: '1' });
-  const warnings = collectWarnings();
-  let lateCount = 0;
-  const closeOnWord = (value) => {
-    if (value.port !== 'x' && lateCount === 0) return value;
-    lateCount++;
-    config.close();
-    return value;
-  };
-  const schema = z.preprocess(closeOnWord, z.object({ port: z.number().catch(80) }));
-  const config = await client().config('/closed', schema);
-  await client().set('/closed/port', 'x');
-  await until(() => lateCount > 0);
-  for (let i = 0; i < 20; i++) await new Promise(setImmediate);
-  expect([lateCount, config.error, warnings]).toEqual([1, null, []]);
+test('waitForRevision takes the event of a write, and reads no file', async () => {
+  await fill('/waited', { user: 'ada', pin: '1' });
+  const app = client().namespace('/');
+  using config = await app.config('/waited', login);
+  const walk = vi.spyOn(app, 'walk');
+  const revision = (await client().revision()) + 1;
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => vi.useRealTimers());
+  const waiting = config.waitForRevision(revision);
+  await client().set('/waited/pin', '2');
+  expect(await waiting).toEqual({ user: 'ada', pin: 2 });
+  expect(walk).not.toHaveBeenCalled();
 });
 
 test.each([
   ['/missing', login, /^Invalid value at \/missing\/user: .*\n {2}\/missing\/pin: /],
   ['/file', z.object({}), /at \/file: it is a file, not a directory/],
+  ['/plain', v.object({}), /declares none; wrap it/],
   ['/a/*', login, /or a directory, not a glob/],
   ['', z.object({}), /the path is empty/],
   ['relative', login, /relative/],

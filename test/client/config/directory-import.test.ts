@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { readDocument } from '../../../src/cli/doozer/formats/document.ts';
 import { isQuick, scale } from '../../support/scale.ts';
-import { libraries, parse } from './libraries.ts';
+import { declaring, libraries, parse } from './libraries.ts';
 
 // A type is `{ build, values }`: a function from a library to a schema, and an arbitrary of its
 // values. It has only values that a directory can keep: no list has an empty item, and no list or
@@ -96,20 +96,18 @@ const listFields = (types) =>
     maxKeys: 3,
   });
 
-function listTypes(depth, hasUnions) {
+function listTypes(depth) {
   if (depth === 0) return scalars;
-  const below = listTypes(depth - 1, hasUnions);
+  const below = listTypes(depth - 1);
   const fields = listFields(below);
-  const unions = hasUnions ? [fc.array(fields, { minLength: 2, maxLength: 3 }).map(toUnion)] : [];
-  return fc.oneof(scalars, below.map(toList), below.map(toRecord), fields.map(toObject), ...unions);
+  const unions = fc.array(fields, { minLength: 2, maxLength: 3 }).map(toUnion);
+  return fc.oneof(scalars, below.map(toList), below.map(toRecord), fields.map(toObject), unions);
 }
 
-test.each(isQuick ? ['zod'] : Object.keys(libraries))(
+test.each(isQuick ? ['zod'] : Object.keys(declaring))(
   'an import reaches a program with %s unchanged',
   async (name) => {
-    // Without declared types, the files of a union of objects are guessed, which may fail.
-    const hasUnions = 'jsonSchema' in libraries[name].string()['~standard'];
-    const cases = listFields(listTypes(3, hasUnions))
+    const cases = listFields(listTypes(3))
       .map(toObject)
       .chain((type) => fc.tuple(fc.constant(type), type.values));
     const property = fc.property(cases, async ([type, value]) => {

@@ -1,20 +1,13 @@
-// The rules that keep a directory from misleading, with every schema library.
+// The rules that keep a directory from misleading, with every schema library that declares its types.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 // Installs the guard of promises.
 import '../../../src/client/connect/index.ts';
 import { limits } from '../../../src/base/index.ts';
-import { libraries, parse } from './libraries.ts';
+import { declaring, parse } from './libraries.ts';
 
-async function parseAndWarn(schema, files) {
-  const onWarning = vi.fn();
-  const value = await parse(schema, files, { onWarning });
-  expect(onWarning).toHaveBeenCalledOnce();
-  return [value, onWarning.mock.calls[0][0]];
-}
-
-describe.each(Object.entries(libraries))('with %s', (_, s) => {
+describe.each(Object.entries(declaring))('with %s', (_, s) => {
   test('a number that breaks a rule does not become a boolean', async () => {
     const schema = s.object({ a: s.union([s.positive(), s.literal(false)]) });
     await expect(parse(schema, { a: '0' })).rejects.toThrow('Invalid value at /c/a: ');
@@ -28,21 +21,39 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
     expect(await parse(schema, { a: '443' })).toEqual({ a: '443' });
   });
 
-  test('a blank file that selects the default is named', async () => {
-    const key = 'the development key';
-    const schema = s.object({ key: s.withDefault(s.longString(16), key) });
-    expect(await parseAndWarn(schema, { key: '' })).toEqual([
-      { key },
-      expect.stringMatching(/^\/c\/key: .* blank[^\n]*$/),
-    ]);
+  test('a blank that breaks a rule for strings is neither the default nor null', async () => {
+    const key = s.longString(16);
+    for (const type of [s.withDefault(key, 'the development key'), s.nullable(key)])
+      await expect(parse(s.object({ key: type }), { key: '' })).rejects.toThrow('/c/key');
   });
 
-  test('a blank file is null without a warning, unless it breaks a rule for strings', async () => {
-    const schema = s.object({ n: s.nullable(s.number()), key: s.nullable(s.longString(16)) });
-    expect(await parseAndWarn(schema, { n: '', key: '' })).toEqual([
-      { n: null, key: null },
-      expect.stringMatching(/^\/c\/key: /),
-    ]);
+  test('a blank is null or missing where the schema takes no string', async () => {
+    const schema = s.object({ a: s.nullable(s.number()), b: s.optional(s.number()) });
+    expect(await parse(schema, { a: '', b: ' ' })).toEqual({ a: null });
+  });
+
+  test('the files of a part without a declared type are text', async () => {
+    const files = { a: '0', 'b/n': 'null', 'b/blank': '', 'b/list/0': 'true', 'b/list/1': '[1]' };
+    expect(await parse(s.object({ a: s.unknown(), b: s.unknown() }), files)).toEqual({
+      a: '0',
+      b: { n: 'null', blank: '', list: ['true', '[1]'] },
+    });
+  });
+
+  test('a bigint is a declared type', async () => {
+    const schema = s.object({
+      a: s.bigint(),
+      b: s.array(s.nullable(s.bigint())),
+      c: s.literal(7n),
+      d: s.map(s.bigint(), (n) => -n),
+    });
+    const files = { a: '12345678901234567890', 'b/0': '0', 'b/1': 'null', c: '7', d: '1' };
+    expect(await parse(schema, files)).toEqual({
+      a: 12345678901234567890n,
+      b: [0n, null],
+      c: 7n,
+      d: -1n,
+    });
   });
 
   test('a rule that asks for a key is not satisfied by an empty object', async () => {
@@ -65,26 +76,16 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
     (files) => expect(parse(source, files)).rejects.toThrow('Invalid value at /c/s'),
   );
 
-  test('a string that spells an accepted boolean or null stays a string, and is named', async () => {
+  test('beside strings, only true and false are booleans', async () => {
     const schema = s.object({
       a: s.union([s.boolean(), s.string()]),
+      country: s.union([s.boolean(), s.string()]),
       b: s.nullable(s.string()),
       text: s.string(),
-      any: s.unknown(),
       word: s.union([s.boolean(), s.literal('off')]),
     });
-    const files = { a: 'false', b: '~', text: 'false', any: 'false', word: 'off' };
-    expect(await parseAndWarn(schema, files)).toEqual([
-      files,
-      expect.stringMatching(/^\/c\/a, \/c\/b: .* strings/),
-    ]);
-  });
-
-  test('several warnings are one message, without the stored values', async () => {
-    const schema = s.object({ a: s.union([s.boolean(), s.string()]), b: s.optional(s.number()) });
-    const [, warning] = await parseAndWarn(schema, { a: 'YES', b: ' ' });
-    expect(warning).toMatch(/^\/c\/b: .*\n\/c\/a: /);
-    expect(warning).not.toContain('YES');
+    const files = { a: 'false', country: 'NO', b: '~', text: 'false', word: 'off' };
+    expect(await parse(schema, files)).toEqual({ ...files, a: false });
   });
 
   test('an escaped name is the key that the schema names', async () => {
@@ -128,14 +129,15 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
   });
 });
 
-describe.each(Object.entries(libraries).filter(([, s]) => s.fallback))('with %s', (_, s) => {
-  test('optional items keep their positions, and a default in a gap is reported', async () => {
+describe.each(Object.entries(declaring).filter(([, s]) => s.fallback))('with %s', (_, s) => {
+  test('optional items keep their positions', async () => {
     const files = { 0: '1', 2: '3' };
     expect(await parse(s.array(s.optional(s.number())), files)).toEqual([1, undefined, 3]);
-    expect(await parseAndWarn(s.array(s.withDefault(s.number(), 7)), files)).toEqual([
-      [1, 7, 3],
-      expect.stringMatching(/^\/c: .* gaps/),
-    ]);
+  });
+
+  test('a fallback around an empty list replaces no valid value', async () => {
+    const schema = s.fallback(s.object({ port: s.number(), tags: s.array(s.string()) }), {});
+    expect(await parse(schema, { port: '80' })).toEqual({ port: 80, tags: [] });
   });
 
   test('a missing list with a fallback gets the fallback', async () => {
@@ -152,33 +154,19 @@ describe.each(Object.entries(libraries).filter(([, s]) => s.fallback))('with %s'
   });
 });
 
-test('a fallback around an empty list needs declared types, and the warning says how to get them', async () => {
-  const toSchema = (s) => s.fallback(s.object({ port: s.number(), tags: s.array(s.string()) }), {});
-  for (const name of ['zod', 'wrapped valibot'])
-    expect(await parse(toSchema(libraries[name]), { port: '80' })).toEqual({ port: 80, tags: [] });
-  const [, warning] = await parseAndWarn(toSchema(libraries.valibot), { port: '80' });
-  expect(warning).toMatch(/^\/c\/port: .* toStandardJsonSchema/);
+test('an asynchronous preprocess that throws does not end the program', async () => {
+  const onUnhandled = vi.fn();
+  process.on('unhandledRejection', onUnhandled);
+  onTestFinished(() => process.off('unhandledRejection', onUnhandled));
+  const toUrl = (text) => new URL(text);
+  const schema = z.object({
+    late: z.preprocess((text) => sleep(1).then(() => toUrl(text)), z.unknown()),
+    soon: z.preprocess(async (text) => toUrl(text), z.unknown()),
+  });
+  await expect(parse(schema, { late: 'x', soon: 'x' })).rejects.toThrow('Invalid URL');
+  await sleep(5);
+  expect(onUnhandled).not.toHaveBeenCalled();
 });
-
-test.each(['zod', 'zod 3', 'zod/mini'])(
-  'no probe makes an asynchronous preprocess of %s end the program',
-  async (name) => {
-    const s = libraries[name];
-    const onUnhandled = vi.fn();
-    process.on('unhandledRejection', onUnhandled);
-    onTestFinished(() => process.off('unhandledRejection', onUnhandled));
-    const toLowerCase = (text) => text.toLowerCase();
-    const schema = s.object({
-      late: s.beforeAsync((text) => sleep(1).then(() => toLowerCase(text)), s.string()),
-      soon: s.beforeAsync(async (text) => toLowerCase(text), s.string()),
-      now: s.beforeAsync(toLowerCase, s.string()),
-    });
-    const value = await parse(schema, { late: 'US', soon: 'NO', now: 'DE' });
-    expect(value).toEqual({ late: 'us', soon: 'no', now: 'de' });
-    await sleep(5);
-    expect(onUnhandled).not.toHaveBeenCalled();
-  },
-);
 
 test('a preprocess gets the text, whichever type follows it', async () => {
   const schema = z.object({
@@ -191,15 +179,11 @@ test('a preprocess gets the text, whichever type follows it', async () => {
   });
 });
 
-test('a missing list is empty if a custom type or a later stage of a pipe requires it', async () => {
-  for (const s of [z, libraries['zod 3']]) {
-    const later = s.looseObject?.({}) ?? s.record(s.unknown());
-    const schema = s.object({
-      a: s.custom(Array.isArray),
-      b: later.pipe(s.object({ n: s.number(), c: s.array(s.string()) })),
-    });
-    expect(await parse(schema, { 'b/n': '1' })).toEqual({ a: [], b: { n: 1, c: [] } });
-  }
+test('a custom type gets one reading, and the error says that it is text', async () => {
+  const seen = [];
+  const schema = z.object({ a: z.custom((value) => seen.push(value) && value === false) });
+  await expect(parse(schema, { a: '0' })).rejects.toThrow(/\/c\/a: .*declares no type .* text/);
+  expect(seen).toEqual(['0']);
 });
 
 test('references, intersections and types that JSON lacks take one JSON Schema, and one validation each time', async () => {
@@ -238,13 +222,21 @@ test('references, intersections and types that JSON lacks take one JSON Schema, 
   expect([toJsonSchema.mock.calls.length, validate.mock.calls.length]).toEqual([1, 2]);
 });
 
-test('a schema whose JSON Schema fails is searched, and `issues: null` is success', async () => {
-  const validate = (value) =>
-    typeof value.a === 'number'
-      ? { value, issues: null }
-      : { issues: [{ message: 'no', path: ['a'] }] };
-  const schema = { '~standard': { validate, jsonSchema: { input: () => JSON.parse('') } } };
-  expect(await parse(schema, { a: '1' })).toEqual({ a: 1 });
+test('a schema whose JSON Schema fails is refused, and `issues: null` is success', async () => {
+  const validate = (value) => ({ value, issues: null });
+  const toSchema = (input) => ({ '~standard': { validate, jsonSchema: { input } } });
+  await expect(
+    parse(
+      toSchema(() => JSON.parse('')),
+      { a: '1' },
+    ),
+  ).rejects.toThrow(TypeError);
+  expect(
+    await parse(
+      toSchema(() => ({})),
+      { a: '1' },
+    ),
+  ).toEqual({ a: '1' });
 });
 
 test('deeply nested unions are converted without trying each path through them', async () => {
@@ -270,9 +262,7 @@ test('the event loop runs while the largest directory is converted @slow', async
   const record = (run) => (argument) => turnCounts.push(turnCount) && run(argument);
   vi.spyOn(schema['~standard'].jsonSchema, 'input').mockImplementation(record(input));
   vi.spyOn(schema, 'safeParseAsync').mockImplementation(record(z.array(item).safeParseAsync));
-  const value = await parse(schema, Object.fromEntries(files), {
-    nextTurn: async () => turnCount++,
-  });
+  const value = await parse(schema, Object.fromEntries(files), async () => turnCount++);
   expect([value.length, value.at(-1), turnCounts.length]).toEqual([
     files.length,
     { port: files.length - 1 },

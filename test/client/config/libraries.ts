@@ -2,7 +2,6 @@
 import { toStandardJsonSchema } from '@valibot/to-json-schema';
 import { type } from 'arktype';
 import * as v from 'valibot';
-import { expect } from 'vitest';
 import { z } from 'zod';
 import * as mini from 'zod/mini';
 import * as z3 from 'zod/v3';
@@ -79,11 +78,20 @@ export const libraries = {
   },
 };
 
-/** Reads files below `/c`. Fails on a warning, unless the caller handles it. */
-export const parse = (schema, files: Record<string, string | Uint8Array>, hooks = {}) =>
+/** The libraries that declare their types, as a directory needs. */
+export const declaring = Object.fromEntries(
+  ['zod', 'wrapped valibot', 'ArkType'].map((name) => [name, libraries[name]]),
+);
+
+/** Reads files below `/c`. */
+export const parse = (
+  schema,
+  files: Record<string, string | Uint8Array>,
+  nextTurn = async () => {},
+) =>
   parseDirectory(
     schema,
     '/c',
     Object.entries(files).map(([name, body]) => ({ path: `/c/${name}`, body: Buffer.from(body) })),
-    { onWarning: expect.unreachable, ...hooks },
+    nextTurn,
   );

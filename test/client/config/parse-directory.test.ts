@@ -1,8 +1,6 @@
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
-import { buildParts } from '../../../src/client/config/parts.ts';
-import { avoidFallbacks } from '../../../src/client/config/undeclared/fallbacks.ts';
 import { libraries, parse } from './libraries.ts';
 
 /** Returns the files that `doozer import` writes for `value`. */
@@ -10,12 +8,11 @@ const toFiles = (value: object, prefix = '') =>
   Object.entries(value).flatMap(([key, child]) =>
     typeof child === 'object' ? toFiles(child, `${prefix}${key}/`) : [[prefix + key, `${child}`]],
   );
-const parseImport = (schema, value: object, hooks = {}) =>
-  parse(schema, Object.fromEntries(toFiles(value)), hooks);
+const parseImport = (schema, value: object) => parse(schema, Object.fromEntries(toFiles(value)));
 const toRecord = (length: number, toValue: (i: number) => unknown) =>
   Object.fromEntries(Array.from({ length }, (_, i) => [`k${i}`, toValue(i)]));
 
-describe.each(['zod', 'valibot', 'wrapped valibot'])('with %s', (name) => {
+describe.each(['zod', 'wrapped valibot'])('with %s', (name) => {
   const s = libraries[name];
 
   test.each([
@@ -138,16 +135,7 @@ describe.each(['zod', 'valibot', 'wrapped valibot'])('with %s', (name) => {
     expect(await parseImport(schema, stored)).toEqual(schema['~standard'].validate(stored).value);
   });
 
-  test.each([
-    ['an invalid value', timeout, 'soon'],
-    ['a value just beyond a limit', s.fallback(s.positive(), 5), 0],
-  ])('warns if a fallback replaces %s', async (_, a, stored) => {
-    const onWarning = vi.fn();
-    await parseImport(s.object({ a }), { a: stored, unknown: 1 }, { onWarning });
-    expect(onWarning.mock.calls).toEqual([[expect.stringMatching('^/c/a: .* use a default')]]);
-  });
-
-  test('many unions are solved together', async () => {
+  test('many unions take one validation', async () => {
     const item = s.union([
       s.object({ path: s.string() }),
       s.object({ port: s.number(), pin: s.string() }),
@@ -161,9 +149,13 @@ describe.each(['zod', 'valibot', 'wrapped valibot'])('with %s', (name) => {
       count++;
       return s.array(item)['~standard'].validate(value);
     };
-    const value = await parse({ '~standard': { validate } }, Object.fromEntries(files.flat()));
+    const { jsonSchema } = s.array(item)['~standard'];
+    const value = await parse(
+      { '~standard': { validate, jsonSchema } },
+      Object.fromEntries(files.flat()),
+    );
     expect(value).toEqual(files.map(() => ({ port: 1, pin: '2' })));
-    expect(count).toBeLessThan(15);
+    expect(count).toBe(1);
   });
 
   test('a union of objects gets a number and a string of digits', async () => {
@@ -194,12 +186,9 @@ describe.each(['zod', 'valibot', 'wrapped valibot'])('with %s', (name) => {
   });
 });
 
-test('the error is about the declared type, or else about the text and its conversion', async () => {
-  const toSchema = (s) => s.object({ port: s.number().max(65_535, 'too high') });
-  await expect(parse(toSchema(z), { port: '70000' })).rejects.toThrow(/port: too high$/);
-  await expect(parse(toSchema(libraries['zod 3']), { port: '70000' })).rejects.toThrow(
-    /or if converted: too high$/,
-  );
+test('the error is about the declared type', async () => {
+  const schema = z.object({ port: z.number().max(65_535, 'too high') });
+  await expect(parse(schema, { port: '70000' })).rejects.toThrow(/port: too high$/);
 });
 
 test('a rule about several files is reported at their directory', async () => {
@@ -268,44 +257,20 @@ describe('a schema of another library', () => {
   });
 });
 
-const hideTypes = (schema) => ({ '~standard': { validate: schema['~standard'].validate } });
-
-test('a guess converts no file needlessly', async () => {
-  const db = z.object({ pin: z.coerce.string(), port: z.number() });
-  const schema = z.object({ a: db.catch({}), b: z.union([z.object({ path: z.string() }), db]) });
-  const stored = { a: { pin: '007', port: 1 }, b: { pin: '007', port: 1 } };
-  expect(await parseImport(hideTypes(schema), stored)).toEqual(stored);
-});
-
-const coded = z.object({ ...toRecord(33, () => z.boolean()), pin: z.coerce.string() });
-const listOf = (n) => z.array(z.object({ n }));
 test.each([
-  [
-    'many other conversions',
-    coded,
-    { ...toRecord(33, () => 'yes'), pin: '007' },
-    { pin: '007', k0: true },
-  ],
-  [
-    'many numbers of the same name',
-    z.object({ a: listOf(z.number()), b: listOf(z.coerce.string()) }),
-    { a: Array(33).fill({ n: '007' }), b: [{ n: '007' }] },
-    { b: [{ n: '007' }] },
-  ],
-])('a guess keeps a coerced string among %s', async (_, schema, stored, expected) => {
-  expect(await parseImport(hideTypes(schema.catch({})), stored)).toMatchObject(expected);
-  const union = z.union([z.object({ path: z.string() }), schema]);
-  expect(await parseImport(hideTypes(union), stored)).toMatchObject(expected);
-  const wrappedUnion = union.transform((value) => ({ value }));
-  expect(await parseImport(hideTypes(wrappedUnion), stored)).toMatchObject({ value: expected });
-  const wrapped = schema.catch({}).transform((value) => ({ value }));
-  expect(await parseImport(hideTypes(wrapped), stored)).toMatchObject({ value: expected });
+  ['valibot', /"valibot" declares none; wrap it in toStandardJsonSchema .*one document/],
+  ['zod 3', /"zod" declares none; use "zod" 4.2 or later .*one document/],
+  ['zod/mini', /"zod" declares none; use "zod" 4.2 or later .*one document/],
+])('a schema of %s is refused with its remedy', async (name, message) => {
+  const s = libraries[name];
+  const parsed = parse(s.object({ port: s.number() }), { port: '80' });
+  await expect(parsed).rejects.toThrow(TypeError);
+  await expect(parsed).rejects.toThrow(message);
 });
 
-test('a search that reaches its limit names the files that it has not checked', async () => {
-  const root = await buildParts('/c', [{ path: '/c/a', body: Buffer.from('1') }], async () => {});
-  const { isComplete, suspects } = await avoidFallbacks({}, { root, validationsMax: 0 });
-  expect([isComplete, suspects.map(({ path }) => path)]).toEqual([false, ['/c/a']]);
+test('a coercion gets only the text of a file that lacks its type', async () => {
+  for (const n of ['off', 'null', '[]'])
+    await expect(parse(z.object({ n: z.coerce.number() }), { n }), n).rejects.toThrow('/c/n');
 });
 
 test('the event loop runs while the files of a large directory are read', async () => {
@@ -318,7 +283,7 @@ test('the event loop runs while the files of a large directory are read', async 
     },
   });
   const files = Array.from({ length: 2001 }, (_, i) => read(i));
-  await parseDirectory(z.unknown(), '/c', files, { nextTurn: async () => steps.push('turn') });
+  await parseDirectory(z.unknown(), '/c', files, async () => steps.push('turn'));
   expect(steps.join()).toContain('read,turn,read');
 });
 
@@ -330,8 +295,7 @@ test('a schema may be asynchronous, and may ask for bytes', async () => {
 });
 
 test('a file named __proto__ is an ordinary key', async () => {
-  const anything = { '~standard': { validate: (value) => ({ value }) } };
-  const value = await parse(anything, { '__proto__/isAdmin': 'true' });
+  const value = await parse(z.unknown(), { '__proto__/isAdmin': 'true' });
   expect([Object.keys(value), value.isAdmin]).toEqual([['__proto__'], undefined]);
 });
 
@@ -340,18 +304,10 @@ test('a schema that can never be satisfied is given up', async () => {
   await expect(parse(endless, {})).rejects.toThrow('/c/next/next');
 });
 
-test.each(['zod', 'zod 3', 'zod/mini'])(
-  'with %s, only a date or a number is coerced to a date',
-  async (name) => {
-    const { coerce, object, optional } = libraries[name];
-    const schema = object({ until: coerce.date() });
-    for (const until of ['off', 'yes', 'null', '', '~'])
-      await expect(parse(schema, { until }), until).rejects.toThrow('/c/until');
-    for (const until of ['2030-01-02', '1893542400000'])
-      expect(await parse(schema, { until })).toEqual({ until: new Date('2030-01-02') });
-    const hooks = { onWarning: vi.fn() };
-    expect(await parse(object({ until: optional(coerce.date()) }), { until: '' }, hooks)).toEqual(
-      {},
-    );
-  },
-);
+test('only a date or a number is coerced to a date', async () => {
+  const schema = z.object({ until: z.coerce.date() });
+  for (const until of ['off', 'yes', 'null', '', '~'])
+    await expect(parse(schema, { until }), until).rejects.toThrow('/c/until');
+  for (const until of ['2030-01-02', '1893542400000'])
+    expect(await parse(schema, { until })).toEqual({ until: new Date('2030-01-02') });
+});

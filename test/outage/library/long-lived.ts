@@ -33,7 +33,9 @@ async function sees(iterable, isChange) {
 
 const setFile = ({ directory, observer }) => observer.set(directory, 'new');
 const serviceOf = (directory) => directory.replaceAll('/', '');
-const anything = { '~standard': { validate: (value) => ({ value }) } };
+const anything = {
+  '~standard': { validate: (value) => ({ value }), jsonSchema: { input: () => ({}) } },
+};
 const instance = { address: '10.0.0.1:80' };
 
 /** Starts with a registration or during the state. `act` changes it, and returns what to expect. */

@@ -161,7 +161,9 @@ const nativeCalls = {
   watch: (client) => takeFirst(client.watch('/dir/file', { from: 1 })),
   followConfig: (client) =>
     client
-      .config('/dir/file', { '~standard': { validate: (value) => ({ value }) } })
+      .config('/dir/file', {
+        '~standard': { validate: (value) => ({ value }), jsonSchema: { input: () => ({}) } },
+      })
       .then(({ value }) => value),
   health: (client) => client.admin.health().then(() => canary),
   members: (client) => client.admin.members(),
