@@ -224,8 +224,8 @@ export class Client extends Namespace {
     const { timeoutMs = this.#requests.defaultTimeoutMs } = captureOptions(options, drainRules);
     checkDuration(timeoutMs, 'timeoutMs');
     this.#components.drainController.abort();
-    const { pendingWork } = this.#requests;
-    return pendingWork.excludeCaller(pendingWork.drain(timeoutMs));
+    this.#components.holders.excludeCallersFromDrain();
+    return this.#requests.pendingWork.drain(timeoutMs);
   }
 
   /**
@@ -251,7 +251,7 @@ export class Client extends Namespace {
       return this.#closePromise;
     }
     this.#stopPromise ??= this.#stopHoldersAndClose();
-    return holders.excludeCaller(this.#stopPromise);
+    return holders.excludeCallersFromClose(this.#stopPromise);
   }
 
   /** Supports `await using`, which calls `close`. */
@@ -277,6 +277,7 @@ export class Client extends Namespace {
 
   async #close(): Promise<void> {
     this.#components.holders.close();
+    this.#components.drainController.abort();
     await Promise.all([
       ...[...this.#registrations].map((registered) => registered.closeWithin(deregisterTimeoutMs)),
       this.#components.enqueuer.close(),

@@ -5,7 +5,6 @@ import { ConnectionEvents } from './events.ts';
 import { ClientKeepAlives } from './leases/keep-alives.ts';
 import { ClientLeases } from './leases/leases.ts';
 import { Enqueuer } from './locks/enqueuer.ts';
-import { HeldLocks } from './locks/held-locks.ts';
 import { LockHolders } from './locks/holders.ts';
 import { Cleanups } from './transport/cleanups.ts';
 import { ConnectionManager } from './transport/connection-manager.ts';
@@ -21,10 +20,9 @@ const connectTimeoutMs = 1500;
 
 export type ClientComponents = {
   readonly cleanups: Cleanups;
-  /** Aborted by `drain` and `close`, to stop every `lead` and `share`. */
+  /** Aborted by `drain` and `close`, to stop every `lead`, `share` and `schedule`. */
   readonly drainController: AbortController;
   readonly enqueuer: Enqueuer;
-  readonly heldLocks: HeldLocks;
   readonly holders: LockHolders;
   readonly leases: ClientLeases;
   readonly keepAlives: ClientKeepAlives;
@@ -92,8 +90,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     cleanups,
     drainController: new AbortController(),
     enqueuer,
-    heldLocks: new HeldLocks(clock, deps.lockContext),
-    holders: new LockHolders(clock),
+    holders: new LockHolders(clock, requests.pendingWork, deps.lockContext),
     keepAlives,
     leases,
     connectionEvents,

@@ -44,7 +44,7 @@ export type {
   LeadOptions,
 } from './locks/election.ts';
 export type { Guarded } from './locks/fence.ts';
-export type { HeldLock } from './locks/held-locks.ts';
+export type { Holder } from './locks/holders.ts';
 export type { LockOptions } from './locks/lock.ts';
 export type { Lock, PlaceOptions } from './locks/queue.ts';
 export { decodeName, encodeName } from './names.ts';

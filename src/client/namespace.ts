@@ -68,6 +68,8 @@ import {
 } from './leases/lease.ts';
 import type { ClientLeases } from './leases/leases.ts';
 import { orWithLease, rethrowWithUpgradeAdvice, setWithLease } from './leases/ttl-fallback.ts';
+import { AwaitingFrame } from './locks/awaiting-frame.ts';
+import { detectDeadlock } from './locks/deadlock.ts';
 import {
   type CampaignOptions,
   campaign,
@@ -642,13 +644,10 @@ export class Namespace {
   ): Promise<T> {
     checkFunction(work, 'work');
     const lock = (await this.lock(path, options)) as QueueEntry;
-    const held = { path: this.#prefix.prependToDirectory(path || '/'), lock };
-    const { heldLocks, holders } = this.#components;
-    return this.#requests.pendingWork.trackCallback('a function under withLock()', (frame) =>
-      holders.run(lock, frame, () =>
-        heldLocks.runMarkedAsHeld({ ...held, frame }, () => runWithLock(lock, work)),
-      ),
-    );
+    const frame = new AwaitingFrame();
+    const exclusive = { path: this.#prefix.prependToDirectory(path || '/'), frame };
+    const holder = { entry: lock, what: 'a function under withLock()', exclusive };
+    return this.#components.holders.run(holder, () => frame.run(() => runWithLock(lock, work)));
   }
 
   #waitExclusively<T>(
@@ -658,7 +657,8 @@ export class Namespace {
     acquire: (bounds: EventOptions) => Promise<T>,
   ): Promise<T> {
     const absolute = this.#prefix.prependToDirectory(path || '/');
-    return this.#components.heldLocks.detectDeadlock(absolute, options, (bounds) =>
+    const wait = { ...options, path: absolute, callers: this.#components.holders.callers };
+    return detectDeadlock(this.#requests.deps.clock, wait, (bounds) =>
       withQueueTimeout(this.#requests.deps, action, { ...options, ...bounds }, acquire),
     );
   }
@@ -795,10 +795,9 @@ export class Namespace {
       this.campaign(path, bytes, { ...campaignOptions, signal }) as Promise<
         Leadership & QueueEntry
       >;
-    const { deps, pendingWork } = this.#requests;
     const { drainController, holders } = this.#components;
     return lead(
-      { ...deps, drainSignal: drainController.signal, holders, pendingWork },
+      { ...this.#requests.deps, drainSignal: drainController.signal, holders },
       next,
       task,
       captured,

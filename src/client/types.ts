@@ -9,7 +9,7 @@ import type {
   WrittenBy,
 } from '../protocol/native/index.ts';
 import type { FileContent } from './data/bodies.ts';
-import type { LockContext } from './locks/held-locks.ts';
+import type { LockContext } from './locks/holders.ts';
 import type { OwnAddresses } from './services/instance-address.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
@@ -22,7 +22,7 @@ export type ClientDeps = {
   /** Called once, when the client is closed. */
   readonly closed?: () => void;
   readonly diagnostics?: Diagnostics;
-  /** Without it, a nested `withLock` is not detected. */
+  /** Without it, a holder must not call `close`, and a nested `withLock` is not detected. */
   readonly lockContext?: LockContext;
   /** Without it, `register` publishes a wildcard address as it is. */
   readonly ownAddresses?: OwnAddresses;

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { ClusterError, createPrng, must } from '../../src/base/index.ts';
 import { connectOptionNames } from '../../src/client/connect/options.ts';
 import { Client, type ClientDeps, type ClientOptions } from '../../src/client/index.ts';
@@ -50,7 +51,13 @@ export class World {
   client(options: Partial<ClientOptions> = {}, seed = 1, more: Partial<ClientDeps> = {}): Client {
     rejectUnknownOptions(options, connectOptionNames);
     const { clock } = this;
-    const parts = { clock, dial: this.dial, prng: createPrng(seed), ...more };
+    const parts = {
+      clock,
+      dial: this.dial,
+      prng: createPrng(seed),
+      lockContext: new AsyncLocalStorage(),
+      ...more,
+    };
     return new Client(parts, { addresses: ['n1:1'], ...options });
   }
 

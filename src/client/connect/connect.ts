@@ -25,7 +25,7 @@ import {
   Client,
   type ClientOptions,
   checkDuration,
-  type HeldLock,
+  type Holder,
   setPromiseGuard,
   setWarningHandler,
 } from '../index.ts';
@@ -258,7 +258,7 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
     closed: () => clearInterval(keepProcessAlive),
-    lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
+    lockContext: new AsyncLocalStorage<readonly Holder[]>(),
     ownAddresses: {
       listReachable: listReachableAddresses,
       follow: followOwnAddress,

@@ -3,7 +3,6 @@ import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { BodyReader } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
-import type { PendingWork } from '../transport/pending-work.ts';
 import { isRetryable, isTemporary } from '../transport/reply-errors.ts';
 import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { CallOptions, EventOptions } from '../types.ts';
@@ -150,7 +149,6 @@ type LeadDeps = {
   readonly connections: { readonly isClosed: boolean };
   readonly drainSignal: AbortSignal;
   readonly holders: LockHolders;
-  readonly pendingWork: PendingWork;
 };
 
 /** An error that a task threw after it was told to stop, and that the abort does not explain. */
@@ -158,7 +156,7 @@ type StopFailure = { readonly error: unknown };
 
 /** Implements `Namespace.lead`. */
 export async function lead(
-  { clock, connections, drainSignal, holders, pendingWork, prng }: LeadDeps,
+  { clock, connections, drainSignal, holders, prng }: LeadDeps,
   campaign: (signal: AbortSignal) => Promise<Leadership & QueueEntry>,
   task: LeaderTask,
   options: LeadOptions,
@@ -175,9 +173,9 @@ export async function lead(
         const leadership = await campaign(signal);
         const electedAtMs = clock.now();
         hasLed = true;
-        failure = await pendingWork
-          .trackCallback('a task of lead()', (frame) =>
-            holders.run(leadership, frame, () => runTask(leadership, task, signal)),
+        failure = await holders
+          .run({ entry: leadership, what: 'a task of lead()' }, () =>
+            runTask(leadership, task, signal),
           )
           .finally(() => {
             if (clock.now() - electedAtMs > leadership.lease.lengthMs) failures = 0;

@@ -1,42 +1,89 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { type AwaitingFrame, checkWhileWaiting } from '../transport/awaiting-frame.ts';
+import type { PendingWork } from '../transport/pending-work.ts';
 import { warn } from '../warnings.ts';
+import type { AwaitingFrame } from './awaiting-frame.ts';
 import { QueueEntry } from './queue.ts';
 
-/** How often a `close` checks whether it is waiting for its own caller. */
-const callerCheckMs = 20;
 const patienceMs = 30_000;
 
-/** The running functions of `withLock`, `lead` and `share`, whose locks `close` keeps until they return. */
+/** A running function of the program that holds a lock. */
+export type Holder = {
+  readonly entry: QueueEntry;
+  /** Such as "a task of lead()". */
+  readonly what: string;
+  /** Set by `withLock`: the lock's absolute directory, and the frame that awaits the function. */
+  readonly exclusive?: { readonly path: string; readonly frame: AwaitingFrame };
+};
+
+/** Carries the holders through asynchronous calls, as Node's `AsyncLocalStorage` does. */
+export type LockContext = {
+  run<T>(holders: readonly Holder[], work: () => T): T;
+  getStore(): readonly Holder[] | undefined;
+};
+
+/**
+ * The running holders, whose locks `close` keeps until they return.
+ *
+ * `close` and `drain` do not wait for a running holder that has called them. They wait for all others.
+ */
 export class LockHolders {
   readonly #clock: Clock;
-  readonly #entryByFrame = new Map<AwaitingFrame, QueueEntry>();
-  /** The holders that await `close`, and so cannot return before it. */
-  readonly #closingFrames = new WeakSet<AwaitingFrame>();
+  readonly #pendingWork: PendingWork;
+  readonly #context: LockContext | undefined;
+  readonly #running = new Set<Holder>();
+  readonly #draining = new WeakSet<Holder>();
+  /** The running holders that have called `close`. */
+  readonly #closing = new Set<Holder>();
+  readonly #onlyCallersRemain = Promise.withResolvers<void>();
   #isClosing = false;
   #onStopped = (): void => {};
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, pendingWork: PendingWork, context: LockContext | undefined) {
     this.#clock = clock;
+    this.#pendingWork = pendingWork;
+    this.#context = context;
   }
 
   get isEmpty(): boolean {
-    return this.#entryByFrame.size === 0;
+    return this.#running.size === 0;
   }
 
-  /** Runs `work`, which must release `entry`. @throws ERR_STOPPED if the client is closing. */
-  async run<T>(entry: QueueEntry, frame: AwaitingFrame, work: () => Promise<T>): Promise<T> {
+  /** The running holders from which the current call descends, the outermost first. */
+  get callers(): readonly Holder[] {
+    if (this.isEmpty) return [];
+    return this.#context?.getStore()?.filter((holder) => this.#running.has(holder)) ?? [];
+  }
+
+  /** Runs `work`, which must release the entry. @throws ERR_STOPPED if the client is closing. */
+  async run<T>(holder: Holder, work: () => Promise<T>): Promise<T> {
+    const { entry } = holder;
     if (this.#isClosing) {
       await entry[Symbol.asyncDispose]();
       throw new ClusterError('ERR_STOPPED', `Cannot use "${entry.path}": the client is closing`);
     }
-    this.#entryByFrame.set(frame, entry);
+    const holders = [...this.callers, holder];
+    this.#running.add(holder);
+    this.#pendingWork.begin();
     try {
-      return await work();
+      return await (this.#context ? this.#context.run(holders, work) : work());
     } finally {
-      this.#entryByFrame.delete(frame);
-      if (this.isEmpty) this.#onStopped();
+      this.#running.delete(holder);
+      this.#closing.delete(holder);
+      if (!this.#draining.has(holder)) this.#pendingWork.end();
+      if (this.#isClosing) this.#checkProgress();
+    }
+  }
+
+  /** Stops counting the callers as pending work. */
+  excludeCallersFromDrain(): void {
+    for (const holder of this.callers) {
+      if (this.#draining.has(holder)) continue;
+      warn(
+        `The client is drained by ${holder.what}, so the drain does not wait for that code to finish; drain the client outside it`,
+      );
+      this.#draining.add(holder);
+      this.#pendingWork.end();
     }
   }
 
@@ -45,7 +92,7 @@ export class LockHolders {
     this.#isClosing = true;
     return new Promise((resolve) => {
       const timer = this.#clock.after(patienceMs, () => {
-        const paths = [...this.#entryByFrame.values()].map(({ path }) => `"${path}"`).join(', ');
+        const paths = [...this.#running].map(({ entry }) => `"${entry.path}"`).join(', ');
         warn(
           `close() has waited ${patienceMs} ms for the functions that hold ${paths}; they must return when the lock's "lost" signal is aborted. close({ force: true }) releases the locks at once`,
         );
@@ -54,7 +101,7 @@ export class LockHolders {
         timer.cancel();
         resolve();
       };
-      for (const entry of [...this.#entryByFrame.values()]) QueueEntry.askToStop(entry);
+      for (const { entry } of [...this.#running]) QueueEntry.askToStop(entry);
     });
   }
 
@@ -65,14 +112,16 @@ export class LockHolders {
   }
 
   /** Awaits `closing`. For a holder, it awaits only the other holders, because `closing` waits for the caller. */
-  async excludeCaller(closing: Promise<void>): Promise<void> {
-    const { promise: waiting, resolve: release, reject } = Promise.withResolvers<void>();
-    closing.then(release, reject);
-    await checkWhileWaiting(this.#clock, waiting, callerCheckMs, () => {
-      const frames = [...this.#entryByFrame.keys()];
-      const own = frames.filter((frame) => frame.awaitsCaller());
-      for (const frame of own) this.#closingFrames.add(frame);
-      if (own.length > 0 && frames.every((frame) => this.#closingFrames.has(frame))) release();
-    });
+  excludeCallersFromClose(closing: Promise<void>): Promise<void> {
+    const { callers } = this;
+    if (callers.length === 0) return closing;
+    for (const holder of callers) this.#closing.add(holder);
+    this.#checkProgress();
+    return Promise.race([closing, this.#onlyCallersRemain.promise]);
+  }
+
+  #checkProgress(): void {
+    if (this.isEmpty) this.#onStopped();
+    else if (this.#closing.size === this.#running.size) this.#onlyCallersRemain.resolve();
   }
 }

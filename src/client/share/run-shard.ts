@@ -1,6 +1,6 @@
 // Runs the task of one shard under the shard's lock.
 import { ClusterError } from '../../base/index.ts';
-import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
+import { forwardAbort, onAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import type { FileContent } from '../data/bodies.ts';
 import type { Lease } from '../leases/lease.ts';
@@ -40,7 +40,7 @@ export async function runShard(run: ShardRun): Promise<void> {
 
 async function lockAndRun(run: ShardRun): Promise<void> {
   const { id, job, lease, signal } = run;
-  const { client, holders, pendingWork, worker } = job;
+  const { client, holders, worker } = job;
   const lock = await acquireLock(client, toSharePath(job, id), {
     body: worker.name,
     lease,
@@ -52,9 +52,8 @@ async function lockAndRun(run: ShardRun): Promise<void> {
   try {
     const { file } = await client.read(toCheckpointPath(run), { signal });
     if (signal.aborted || lock.isLost) return;
-    await pendingWork.trackCallback('a task of share()', (frame) =>
-      holders.run(lock, frame, () => runTask(run, lock, file).finally(release)),
-    );
+    const holder = { entry: lock, what: 'a task of share()' };
+    await holders.run(holder, () => runTask(run, lock, file).finally(release));
   } finally {
     await release();
   }
@@ -138,11 +137,7 @@ async function runTask(
       else job.report(error, id);
     }
   }
-  // Unlike `Promise.race`, this keeps the caller in the task's stack traces, where `close` looks for it.
-  await new Promise<void>((resolve) => {
-    onAbort(ended.signal, resolve);
-    void callTask().then(resolve);
-  });
+  await Promise.race([callTask(), waitForAbort(ended.signal)]);
   ended.abort();
   progressTimer?.cancel();
   stop.abort();

@@ -53,8 +53,7 @@ export async function share(
     }
   };
   const worker = { name, count, restartMs: options.restartMs ?? 0, isLeaving: false };
-  const { pendingWork } = requests;
-  const deps = { client, clock, holders, pendingWork, prng };
+  const deps = { client, clock, holders, prng };
   const job = { ...deps, fail, options, path, report, stopped: stop.signal, task, worker };
   if (options.signal) forwardAbort(stop, options.signal);
   forwardAbort(stop, drainController.signal);

@@ -6,7 +6,6 @@ import type { FollowedFiles } from '../data/follow.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
 import type { LockHolders } from '../locks/holders.ts';
 import type { Lock, QueueClient } from '../locks/queue.ts';
-import type { PendingWork } from '../transport/pending-work.ts';
 import type { CallOptions, EventOptions } from '../types.ts';
 
 /** One shard of a job, for one run of its task. */
@@ -62,7 +61,6 @@ export type Job = {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly holders: LockHolders;
-  readonly pendingWork: PendingWork;
   readonly path: string;
   readonly worker: ShareWorker;
   readonly task: ShardTask;

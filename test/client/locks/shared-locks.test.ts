@@ -1,5 +1,4 @@
 // Semaphores, read-write locks, `withLock` and `lead`.
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { ClusterError, createPrng } from '../../../src/base/index.ts';
@@ -140,7 +139,6 @@ describe('withLock', () => {
     expect(world.cluster.paths('/l')).toEqual([]);
   });
 
-  const beginWithContext = () => begin(1, {}, 1, { lockContext: new AsyncLocalStorage() });
   const innerCalls = [
     (client) => client.withLock('/app/l', () => {}),
     (client) => client.lock('/app/l', { timeoutMs: 60_000 }).then(({ release }) => release()),
@@ -160,7 +158,7 @@ describe('withLock', () => {
       await (depth === 0 ? client.lock('/app/l') : recurse(client, depth - 1));
     },
   ])('fails if its function awaits the same lock: %# @slow', async (inner) => {
-    const { client, world } = beginWithContext();
+    const { client, world } = begin();
     const outer = outcomeOf(client.withLock('/app/l', () => inner(client)));
     await world.clock.runUntil(() => outer.of() !== 'pending', 5000);
     expect(outer.of()).toMatchObject({
@@ -175,7 +173,7 @@ describe('withLock', () => {
     { heldMs: 7000, warnings: [expect.stringContaining('this is a deadlock if')] },
   ])('held for $heldMs ms', ({ heldMs, warnings }) => {
     it.each(innerCalls)('queues a call that its function does not await: %#', async (inner) => {
-      const { client, world } = beginWithContext();
+      const { client, world } = begin();
       const reported = collectWarnings();
       const gate = new AbortController();
       let started;
@@ -194,7 +192,7 @@ describe('withLock', () => {
   });
 
   it('fails when its function begins to await a call that it started earlier', async () => {
-    const { client, world } = beginWithContext();
+    const { client, world } = begin();
     collectWarnings();
     const gate = new AbortController();
     const outer = outcomeOf(
@@ -212,7 +210,7 @@ describe('withLock', () => {
   });
 
   it('lets the signal and the timeout of a nested call end its wait', async () => {
-    const { client, world } = beginWithContext();
+    const { client, world } = begin();
     const stop = new AbortController();
     const outer = outcomeOf(
       client.withLock('/l', () =>
@@ -228,7 +226,7 @@ describe('withLock', () => {
   });
 
   it('queues concurrent callers, and a caller whose outer lock has been released', async () => {
-    const { client } = beginWithContext();
+    const { client } = begin();
     const count = () => client.withLock('/l', () => client.count('/n', 1));
     await Promise.all([count(), count()]);
     const last = await client.withLock('/l', (lock) => lock.release().then(count));
