@@ -1,5 +1,5 @@
 import { ClusterError, limits, type NodeId } from '../src/base/index.ts';
-import { Client, type ClientOptions } from '../src/client/index.ts';
+import { Client, type ClientDeps, type ClientOptions } from '../src/client/index.ts';
 import type { CopyReport } from '../src/server/backup/index.ts';
 import { votersInNewestLog } from './blocked.ts';
 import { Checkers } from './checkers/checkers.ts';
@@ -10,6 +10,7 @@ import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
 import type { PowerCutMode } from './disk/image.ts';
 import { ClientHistory } from './history.ts';
+import { createHost, wallStartMs } from './host.ts';
 import { findLeader, Machine, type MachineDeps } from './machine.ts';
 import { createSimDial } from './net/dial.ts';
 import { SimNet } from './net/net.ts';
@@ -243,6 +244,9 @@ export class SimCluster {
       store: backupStore,
       disk,
       options: getNodeOptions(plan),
+      ...(plan.workloads.some(({ kind }) => kind === 'sharer') && {
+        host: createHost(() => Math.floor(wallStartMs + world.nowMs)),
+      }),
       ...(plan.hasInitialMembers && { seedOptions: getInitialMemberOptions(plan) }),
       getClockPace: () => (this.haveFaultsStopped ? { ...pace, pollMs: 0 } : pace),
       onExit: (ended, error) => this.#onProcessEnded(ended, error),
@@ -328,6 +332,7 @@ export class SimCluster {
     process: SimProcess,
     name: string,
     options: Pick<ClientOptions, 'sessionLengthMs' | 'requestTimeoutMs'> = {},
+    deps: Pick<ClientDeps, 'calendar'> = {},
   ): Client {
     this.clientProcesses.add(process);
     return new Client(
@@ -335,6 +340,7 @@ export class SimCluster {
         dial: createSimDial(this.net, process),
         clock: process,
         prng: this.world.createPrng(`client ${name}`),
+        ...deps,
       },
       // Includes addresses that machines will move to later, because a client learns the members
       // only when it connects, and all of those may be gone by the time it reconnects.

@@ -268,7 +268,10 @@ export type LockHold = {
 /** One call of the task of a shared job. */
 export type ShardRun = {
   readonly process: SimProcess;
-  readonly shard: number;
+  readonly job: string;
+  /** `null` for shards by name. */
+  readonly count: number | null;
+  readonly shard: string;
   readonly token: number;
   readonly signal: AbortSignal;
   readonly checkpoint: string | null;
@@ -276,6 +279,15 @@ export type ShardRun = {
   readonly startedAtMs: number;
   /** When it returned, or was reported as fenced. */
   endedAtMs: number | null;
+};
+
+/** One call of the task of a schedule. */
+export type ScheduleRun = {
+  readonly dueMs: number;
+  readonly token: number;
+  readonly startedAtMs: number;
+  endedAtMs: number | null;
+  hasReturned: boolean;
 };
 
 /** A write that only the lock holder may perform, protected by the library's guard. */
@@ -300,7 +312,8 @@ export class ClientHistory {
   readonly guardedWrites: GuardedWrite[] = [];
   readonly shardRuns: ShardRun[] = [];
   readonly sharerNames = new Map<SimProcess, string>();
-  hasJobSettled = false;
+  readonly scheduleRuns: ScheduleRun[] = [];
+  readonly settledJobs = new Set<string>();
   readonly issuedKeys = new IssuedKeys();
   /** The bodies of the run driver's writes that a node reported as having no effect. */
   readonly noEffectWriteBodies = new Set<string>();

@@ -1,6 +1,8 @@
 // A simulated backup store with latency and fault injection.
+
 import { ClusterError, limits, type Prng } from '../src/base/index.ts';
 import type { ObjectStore, StoredObject } from '../src/io/interfaces/index.ts';
+import { wallStartMs } from './host.ts';
 import { createMemoryObjectStore, type MemoryStore, type StoreCall } from './memory-store.ts';
 import type { SimProcess } from './process.ts';
 import type { World } from './world.ts';
@@ -24,7 +26,6 @@ export type ScheduledStoreFault = {
 };
 
 /** The wall-clock time at the start of a simulation. */
-const wallStartMs = 1_800_000_000_000;
 /** How long listings omit a new object during a `late` fault. */
 export const listingDelayMs = 1500;
 /** The maximum one-way latency of a call, which also bounds the wait for a lost response. */

@@ -18,7 +18,7 @@ const usage = `usage: npm run sim -- [options]
   --from N       the first seed; "random" picks one and prints it (default 1)
   --old-copies   roll machines back to outdated copies of their data directories
   --replicas     add replicas to every run (default: every fourth run)
-  --shards       add workers that share a job
+  --shards       add workers that share jobs and a schedule
   --expiry       add clients that write files with a time to live, also across finish-upgrade
   --backup       take a backup, lose all machines, and restore each cluster from it; half of
                  the seeds are those of --images

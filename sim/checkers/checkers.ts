@@ -30,6 +30,7 @@ import type { NaiveTree } from './naive/tree.ts';
 import type { LogCopy, NodeModel } from './node-log.ts';
 import { OutcomeChecker } from './outcomes.ts';
 import { ReplicaChecker } from './replicas.ts';
+import { checkSchedule } from './schedule.ts';
 import { findMembershipEntry, formatPosition } from './seen-entries.ts';
 import { checkShards } from './shards.ts';
 import { StateChecker } from './states.ts';
@@ -331,6 +332,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     }
     checkFencing(history, tree, counts);
     checkShards(history, tree, this.#leaseChecker.expiredAtMs, counts);
+    checkSchedule(history, tree, this.#leaseChecker.expiredAtMs, counts);
     this.streamChecker.check(tree, getEntryEndRevision);
     etcdChecker.finish(this.#deps.getClockBounds());
     return {

@@ -1,13 +1,12 @@
 import { ClusterError, type ClusterId, type KeyForm, must } from '../../src/base/index.ts';
 import { Client } from '../../src/client/index.ts';
-import { Alarms } from '../../src/core/health/index.ts';
 import type { TreeState } from '../../src/core/tree/index.ts';
-import type { Host } from '../../src/io/interfaces/index.ts';
 import type { CopyReport } from '../../src/server/backup/index.ts';
 import type { InstanceOptions } from '../../src/server/lifecycle/index.ts';
 import { RestoreChecker } from '../checkers/restore.ts';
 import type { SimDirectory } from '../disk/directory-tree.ts';
 import { SimDisk } from '../disk/disk.ts';
+import { createHost } from '../host.ts';
 import { Machine } from '../machine.ts';
 import { createSimDial } from '../net/dial.ts';
 import { SimNet } from '../net/net.ts';
@@ -200,17 +199,3 @@ export class Site {
     }
   }
 }
-
-/** Only with a host does a node record the wall times that a restore by time uses. */
-const createHost = (wallClockMs: () => number): Host => ({
-  wallClockMs,
-  uptimeMs: () => 0,
-  diskUsage: () => ({ freeBytes: null, dataBytes: null }),
-  meanSyncMs: () => null,
-  sustainedSyncMs: () => 0,
-  backupStatus: () => null,
-  lostLogLines: () => 0,
-  logLevel: () => 'info',
-  setLogLevel: () => {},
-  alarms: new Alarms(),
-});

@@ -5,6 +5,14 @@ import type { Command } from '../../src/core/tree/index.ts';
 export const lockDirectories = ['/turns/a', '/turns/b'] as const;
 export const sharedJob = '/turns/job';
 export const shardCount = 7;
+export const namedJob = '/turns/named';
+export const namedFilesDirectory = '/turns/files';
+/** Its count changes from the first of these to the second. */
+export const recountedJob = '/turns/recounted';
+export const recountedCounts = [2, 3] as const;
+export const scheduledJob = '/turns/schedule';
+/** Its 0 stands in the place of a token, and precedes every run. */
+export const convertCheckpoint = (old: string | undefined): string => `0 from ${old}`;
 /** Returns the file that only the holder of this lock may write. */
 export const getGuardedPath = (directory: string): string => `/turned${directory}`;
 

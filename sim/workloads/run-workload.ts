@@ -10,7 +10,9 @@ import { copyLog } from './copier.ts';
 import { followByWait, runDoozerTasks } from './doozer.ts';
 import { runTasks } from './library.ts';
 import { runLocker } from './locker.ts';
+import { namedJob, recountedJob, sharedJob } from './locks.ts';
 import { Requester } from './requester.ts';
+import { drawCalendar, runScheduler } from './scheduler.ts';
 import { runSharer } from './sharer.ts';
 import type { Task, WorkloadPlan } from './tasks.ts';
 import { runWatcher } from './watcher.ts';
@@ -48,9 +50,23 @@ export async function runWorkload(
       await runLocker(workload, client);
       history.recordClientClose(name);
       return endWorkload(cluster, process);
-    case 'sharer':
-      await runSharer(workload, client);
+    case 'sharer': {
+      const deps = { calendar: drawCalendar(workload) };
+      const createClient = (part: string) => (): Client =>
+        cluster.createClient(
+          process,
+          name + part,
+          { sessionLengthMs, requestTimeoutMs: waitMaxMs },
+          deps,
+        );
+      await Promise.all([
+        runSharer(workload, createClient(''), sharedJob),
+        runSharer(workload, createClient('n'), namedJob),
+        runSharer(workload, createClient('r'), recountedJob),
+        runScheduler(workload, createClient('s')),
+      ]);
       return endWorkload(cluster, process);
+    }
     case 'follower':
       return followByWait(workload);
     case 'etcdKv':

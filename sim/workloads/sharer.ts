@@ -1,14 +1,42 @@
 import { ClusterError, errorMessage } from '../../src/base/index.ts';
-import type { Client, Shard } from '../../src/client/index.ts';
+import {
+  type CheckpointConverter,
+  type Client,
+  del,
+  type NamedShard,
+  put,
+  when,
+} from '../../src/client/index.ts';
 import type { ShardRun } from '../history.ts';
-import { lockLeaseMs, shardCount, sharedJob } from './locks.ts';
+import {
+  convertCheckpoint,
+  lockLeaseMs,
+  namedFilesDirectory,
+  namedJob,
+  recountedCounts,
+  recountedJob,
+  shardCount,
+} from './locks.ts';
 import type { Workload } from './workload.ts';
+
+const fileNames = ['p', 'q', 'r'];
+const [oldCount, newCount] = recountedCounts;
+
+const convert: CheckpointConverter = (old) =>
+  Array.from({ length: newCount }, (_, id) => [
+    id,
+    convertCheckpoint(old.get(String(id % oldCount))?.text()),
+  ]);
 
 /**
  * Works on a shared job. The worker restarts or closes now and then, is cut off or stalls, and some
  * tasks throw, return, hang or ignore their signal. After the faults, the job must settle.
  */
-export async function runSharer(workload: Workload, createClient: () => Client): Promise<void> {
+export async function runSharer(
+  workload: Workload,
+  createClient: () => Client,
+  job: string,
+): Promise<void> {
   const { cluster, prng, process, requester } = workload;
   const { history } = requester;
   // Two workers may draw the same name.
@@ -18,36 +46,48 @@ export async function runSharer(workload: Workload, createClient: () => Client):
     lengthMs: lockLeaseMs(prng.below(200)),
     ...(prng.below(2) === 0 && { restartMs: 300 }),
     ...(prng.below(2) === 0 && { stopTimeoutMs: 400, progressTimeoutMs: 700 }),
-    onRetry: (error: unknown, shard: number | null): void => {
+    onRetry: (error: unknown, shard: number | string | null): void => {
       const run = history.shardRuns.findLast(
-        (one) => one.shard === shard && one.process === process,
+        (one) => one.job === job && one.shard === String(shard) && one.process === process,
       );
       if (run && errorMessage(error).endsWith('so it is fenced')) run.endedAtMs ??= history.nowMs;
     },
   };
-  history.sharerNames.set(process, name);
+  if (job !== namedJob && job !== recountedJob) history.sharerNames.set(process, name);
+  let count = job === namedJob ? null : job === recountedJob ? oldCount : shardCount;
   let client = createClient();
-  while (!history.hasJobSettled) {
+  const hasSettled = (): boolean => history.settledJobs.has(job);
+  while (!hasSettled()) {
     const stop = new AbortController();
-    const task = (shard: Shard): Promise<void> => runTask(workload, shard);
-    const sharing = client
-      .share(sharedJob, shardCount, task, { ...options, signal: stop.signal })
-      .catch((error: unknown) => {
-        // The call may end only if a full cluster refuses the first join, or a task fails while it stops.
-        const isRefused =
-          error instanceof ClusterError &&
-          ['ERR_QUOTA_EXCEEDED', 'ERR_DISK_FULL'].includes(error.code) &&
-          error.effect === 'none';
-        if (!isRefused && !stop.signal.aborted) cluster.onViolation(error);
-        stop.abort();
-      });
+    const own = { job, count };
+    const task = (shard: NamedShard): Promise<void> => runTask(workload, own, shard);
+    const all = { ...options, ...(count === newCount && { convert }), signal: stop.signal };
+    const sharing = (
+      count === null
+        ? client.share(job, { each: `${namedFilesDirectory}/*` }, task, all)
+        : client.share(job, count, task, all)
+    ).catch((error: unknown) => {
+      // The call may end only if a full cluster refuses the first join, the count has changed, or a task
+      // fails while it stops.
+      const code = error instanceof ClusterError ? error.code : '';
+      const isOutdated = code === 'ERR_BAD_ARGUMENT' && own.count === oldCount;
+      const isRefused = ['ERR_QUOTA_EXCEEDED', 'ERR_DISK_FULL'].includes(code);
+      if (!isRefused && !isOutdated && !stop.signal.aborted) cluster.onViolation(error);
+      stop.abort();
+    });
     let event = -1;
-    while (!history.hasJobSettled && !stop.signal.aborted && event !== 0 && event !== 1) {
+    while (!hasSettled() && !stop.signal.aborted && event !== 0 && event !== 1) {
       await process.sleep(50);
       event = cluster.haveFaultsStopped ? -1 : prng.below(60);
-      if (event === 2) cluster.net.isolateProcess(process, prng.below(2 * options.lengthMs));
-      if (cluster.haveFaultsStopped) history.hasJobSettled ||= isSettled(workload);
+      if (event === 2 && count === shardCount)
+        cluster.net.isolateProcess(process, prng.below(2 * options.lengthMs));
+      if (count === null && event > 54) void changeFile(workload, client);
+      if (!cluster.haveFaultsStopped) continue;
+      if (count === oldCount) break;
+      if (isSettled(workload, own)) history.settledJobs.add(job);
+      else if (count === null && prng.below(5) === 0) void changeFile(workload, client);
     }
+    if (count === oldCount && (cluster.haveFaultsStopped || prng.below(2) === 0)) count = newCount;
     const closing = event === 1 ? client.close() : null;
     stop.abort();
     await Promise.all([sharing, closing]);
@@ -55,31 +95,46 @@ export async function runSharer(workload: Workload, createClient: () => Client):
   }
 }
 
-/** Returns true if every shard has a task, and the running workers' names have equal shares. */
-function isSettled({ requester: { history } }: Workload): boolean {
+/** After the faults, it only writes. */
+async function changeFile({ cluster, prng }: Workload, client: Client): Promise<void> {
+  const path = `${namedFilesDirectory}/${fileNames[prng.below(fileNames.length)]}`;
+  const ifFalse = [!cluster.haveFaultsStopped && prng.below(2) === 0 ? del(path) : put(path, '')];
+  await client
+    .transact({ compares: [when.absent(path)], ifTrue: [put(path, '')], ifFalse })
+    .catch(() => undefined);
+}
+
+/** Returns true if every shard has a task. In the plain job, the running workers' names must have equal shares. */
+function isSettled(
+  { requester: { history } }: Workload,
+  own: Pick<ShardRun, 'count' | 'job'>,
+): boolean {
   const running = history.shardRuns.filter(
-    ({ endedAtMs, process, signal }) =>
-      endedAtMs === null && !signal.aborted && process.state === 'runs',
+    ({ endedAtMs, job, process, signal }) =>
+      job === own.job && endedAtMs === null && !signal.aborted && process.state === 'runs',
   );
+  if (new Set(running.map(({ shard }) => shard)).size !== (own.count ?? fileNames.length))
+    return false;
+  if (own.count !== shardCount) return true;
   const names = [...history.sharerNames]
     .filter(([{ state }]) => state !== 'ended')
     .map(([, name]) => name);
   const shares = names.map(
     (name) => running.filter(({ process }) => history.sharerNames.get(process) === name).length,
   );
-  const shards = new Set(running.map(({ shard }) => shard));
-  return shards.size === shardCount && Math.max(...shares) - Math.min(...shares) <= 1;
+  return Math.max(...shares) - Math.min(...shares) <= 1;
 }
 
 async function runTask(
   { cluster, prng, process, requester }: Workload,
-  shard: Shard,
+  own: Pick<ShardRun, 'count' | 'job'>,
+  shard: NamedShard,
 ): Promise<void> {
   const { history } = requester;
-  const { id, signal, token } = shard;
+  const { name, signal, token } = shard;
   const checkpoint = shard.checkpoint?.text() ?? null;
   const run: ShardRun = {
-    ...{ checkpoint, process, shard: id, signal, token },
+    ...{ ...own, checkpoint, process, shard: name, signal, token },
     ...{ endedAtMs: null, saves: [], startedAtMs: history.nowMs },
   };
   history.shardRuns.push(run);
@@ -94,7 +149,7 @@ async function runTask(
       if (event === 0) return;
       if (event === 1) throw new Error('the task failed');
       if (event === 2) await process.sleep(prng.below(2500));
-      if (event === 3 && prng.below(2) === 0) {
+      if (event === 3 && prng.below(4) === 0) {
         process.pause();
         cluster.world.after(prng.below(2500), () => process.resume(prng));
       }

@@ -215,9 +215,9 @@ export class Client extends Namespace {
   }
 
   /**
-   * Prepares the client for `close`. Stops every `lead` and `share` for good, and waits until no request,
-   * `update`, `deleteTree`, function under `withLock` or task of `lead` or `share` is in progress. Watches, waits
-   * for locks, and a function or task that awaits this call are not awaited. Returns `false` if the
+   * Prepares the client for `close`. Stops every `lead`, `share`, `schedule` and `once` for good, and waits until
+   * no request, `update`, `deleteTree`, or function or task that holds a lock is in progress. Watches, waits
+   * for locks, and a running function or task that has called this are not awaited. Returns `false` if the
    * timeout passed first.
    */
   async drain(options: DrainOptions = {}): Promise<boolean> {
@@ -229,8 +229,8 @@ export class Client extends Namespace {
   }
 
   /**
-   * Closes the client. First it aborts the `lost` signal of each function under `withLock` and each
-   * task of `lead` and `share`, and keeps their locks until they have returned, unless you pass `force`. Inside
+   * Closes the client. First it aborts the signal of each function or task of `withLock`, `lead`, `share`,
+   * `schedule` and `once`, and keeps their locks until they have returned, unless you pass `force`. Inside
    * such a function, the call waits only for the others, and the client closes when the function returns.
    *
    * Pending requests then fail with ERR_STOPPED, or with ERR_OUTCOME_UNKNOWN if they are writes that

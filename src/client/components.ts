@@ -6,6 +6,7 @@ import { ClientKeepAlives } from './leases/keep-alives.ts';
 import { ClientLeases } from './leases/leases.ts';
 import { Enqueuer } from './locks/enqueuer.ts';
 import { LockHolders } from './locks/holders.ts';
+import type { Calendar } from './schedule/due.ts';
 import { Cleanups } from './transport/cleanups.ts';
 import { ConnectionManager } from './transport/connection-manager.ts';
 import { Requests } from './transport/requests.ts';
@@ -19,6 +20,7 @@ const requestTimeoutMs = limits.requestTimeoutMs + 500;
 const connectTimeoutMs = 1500;
 
 export type ClientComponents = {
+  readonly calendar: Calendar;
   readonly cleanups: Cleanups;
   /** Aborted by `drain` and `close`, to stop every `lead`, `share` and `schedule`. */
   readonly drainController: AbortController;
@@ -87,6 +89,10 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);
   return {
+    calendar: deps.calendar ?? {
+      nowMs: () => clock.now(),
+      parse: () => Promise.reject(new TypeError('This client has no calendar; use connect()')),
+    },
     cleanups,
     drainController: new AbortController(),
     enqueuer,

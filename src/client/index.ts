@@ -44,17 +44,29 @@ export type {
   LeadOptions,
 } from './locks/election.ts';
 export type { Guarded } from './locks/fence.ts';
-export type { Holder } from './locks/holders.ts';
 export type { LockOptions } from './locks/lock.ts';
 export type { Lock, PlaceOptions } from './locks/queue.ts';
 export { decodeName, encodeName } from './names.ts';
 export type { Namespace } from './namespace.ts';
+export type { Calendar } from './schedule/due.ts';
+export type {
+  OnceOptions,
+  Run,
+  ScheduledRun,
+  ScheduleOptions,
+} from './schedule/types.ts';
 export type { InstanceOptions, Registration } from './services/registration.ts';
 export { validateInstance } from './services/registration.ts';
 export { streamWithReloads } from './services/reloading-stream.ts';
 export type { Service, ServiceOptions } from './services/service.ts';
 export { applyServiceChange, pickByWeight, toServiceFile } from './services/service.ts';
-export type { Shard, ShardTask, ShareOptions } from './share/types.ts';
+export type {
+  CheckpointConverter,
+  NamedShard,
+  Shard,
+  ShardTask,
+  ShareOptions,
+} from './share/types.ts';
 export { isTemporary, oldestRevision } from './transport/reply-errors.ts';
 export type {
   CallOptions,

@@ -101,8 +101,12 @@ import {
 import { type Lock, type QueueClient, QueueEntry } from './locks/queue.ts';
 import { readFirstPage } from './locks/queue-search.ts';
 import { withQueueTimeout } from './locks/queue-timeout.ts';
+import { once } from './schedule/once.ts';
+import { schedule } from './schedule/schedule.ts';
+import type { OnceOptions, Run, RunDeps, ScheduledRun, ScheduleOptions } from './schedule/types.ts';
 import { share } from './share/share.ts';
-import type { ShardTask, ShareOptions } from './share/types.ts';
+import type { Job, NamedShard, ShardTask, ShareOptions } from './share/types.ts';
+import { watchForJob } from './share/view.ts';
 import type { Requests } from './transport/requests.ts';
 import { withTimeout } from './transport/with-timeout.ts';
 import type {
@@ -167,7 +171,8 @@ export class Namespace {
     };
     registerChangesSource(this, {
       walk: (...args) => this.#walk(...args),
-      watch: (glob, ...rest) => this.#watches.startGrouped(`Cannot watch ${glob}`, glob, ...rest),
+      watch: (glob, options, scopeId) =>
+        this.#watches.startGrouped(`Cannot watch ${glob}`, glob, options, { scopeId }),
     });
     bindMethods(this);
   }
@@ -805,32 +810,96 @@ export class Namespace {
   }
 
   /**
-   * Makes this client a worker of the job at `path`, a directory used only for this job. The workers
-   * divide its `count` shards (1 to 4,096) evenly, and each calls `task` for each of its own. A task
-   * that throws or returns starts again. The worker outlasts any outage. It leaves the job and resolves
-   * when the signal is aborted, or the client is drained or closed.
+   * Makes this client a worker of the job at `path`, a directory used only for this job. The job has `count`
+   * shards (1 to 4,096), or one for `each` file that matches a glob with one `*`. The workers divide them
+   * evenly, and each calls `task` for each of its own. A task that throws or returns starts again, and its shard
+   * moves if it keeps failing. The worker outlasts any outage. It leaves the job and resolves when the signal is
+   * aborted, or the client is drained or closed.
    *
    * @example
-   * await client.share('/jobs/billing', 64, async (shard) => {
+   * await client.share('/jobs/billing', { each: '/tenants/*' }, async (shard) => {
    *   let offset = Number(shard.checkpoint?.text() ?? 0);
-   *   while (!shard.signal.aborted) await shard.save(String((offset = await bill(shard.id, offset))));
+   *   while (!shard.signal.aborted) await shard.save(String((offset = await bill(shard.name, offset))));
    * });
    *
-   * @throws ERR_BAD_ARGUMENT if the running workers have another count; the errors of `lock`, except those
-   * that an outage causes; the error of a task that fails while the worker leaves.
+   * @throws ERR_BAD_ARGUMENT if the running workers or the checkpoints have another count, and there is no
+   * `convert`; the errors of `lock`, except those that an outage causes; the error of a task that fails while the
+   * worker leaves.
    */
+  share(path: string, count: number, task: ShardTask, options?: ShareOptions): Promise<void>;
+  share(
+    path: string,
+    files: { readonly each: string },
+    task: (shard: NamedShard) => unknown,
+    options?: ShareOptions<string>,
+  ): Promise<void>;
   async share(
     path: string,
-    count: number,
+    shards: number | { readonly each: string },
     task: ShardTask,
-    options: ShareOptions = {},
+    options: ShareOptions | ShareOptions<string> = {},
   ): Promise<void> {
     const client = {
       ...this.#lockQueueClient,
-      follow: this.follow.bind(this),
+      delete: this.delete.bind(this),
+      deleteTree: this.deleteTree.bind(this),
+      revision: this.revision.bind(this),
       set: this.set.bind(this),
+      stat: this.stat.bind(this),
     };
-    return share(this.#components, client, [path, count, task, options]);
+    registerChangesSource(client, {
+      walk: (...args) => this.#walk(...args),
+      watch: (glob, ...rest) => watchForJob(this.#watches, glob, ...rest),
+    });
+    return share(this.#components, client, [path, shards, task, options as Job['options']]);
+  }
+
+  /**
+   * Runs `task` at each time of a cron `expression`, in one of the processes that call this with `path`, a
+   * directory used only for this schedule. Runs never overlap. One that throws or loses its lock is repeated,
+   * with a backoff, and one that is recorded as done never runs again. The call outlasts any outage. It resolves
+   * when the signal is aborted, or the client is drained or closed.
+   *
+   * @example
+   * await client.schedule('/jobs/invoices', '0 3 * * *', ({ due }) => sendInvoices(due));
+   *
+   * @throws TypeError for an invalid expression or zone; the errors of `lock`, except those that an outage causes.
+   */
+  async schedule(
+    path: string,
+    expression: string,
+    task: (run: ScheduledRun) => unknown,
+    options: ScheduleOptions = {},
+  ): Promise<void> {
+    return schedule(this.#runDeps, [path, expression, task, options]);
+  }
+
+  /**
+   * Runs `work` in one of the processes that call this with `path`, a directory used only for this step, unless it
+   * is recorded as done. Resolves in every caller once it is. The call waits through an outage, and repeats work
+   * that lost its lock.
+   *
+   * @example
+   * await client.once('/migrations/42', () => addColumn());
+   *
+   * @throws The error of `work`, after which the next caller tries; ERR_CANCELLED; ERR_STOPPED if the client is
+   * drained or closed first; the errors of `lock`, except those that an outage causes.
+   */
+  async once(path: string, work: (run: Run) => unknown, options: OnceOptions = {}): Promise<void> {
+    return once(this.#runDeps, path, work, options);
+  }
+
+  get #runDeps(): RunDeps {
+    const { calendar, drainController, processName } = this.#components;
+    const { clock, prng } = this.#requests.deps;
+    return {
+      calendar,
+      client: this,
+      clock,
+      drainSignal: drainController.signal,
+      prng,
+      processName,
+    };
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

@@ -9,7 +9,7 @@ import type {
   WrittenBy,
 } from '../protocol/native/index.ts';
 import type { FileContent } from './data/bodies.ts';
-import type { LockContext } from './locks/holders.ts';
+import type { Calendar } from './schedule/due.ts';
 import type { OwnAddresses } from './services/instance-address.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
@@ -24,6 +24,8 @@ export type ClientDeps = {
   readonly diagnostics?: Diagnostics;
   /** Without it, a holder must not call `close`, and a nested `withLock` is not detected. */
   readonly lockContext?: LockContext;
+  /** Without it, `schedule` rejects, and jobs record the time of `clock`. */
+  readonly calendar?: Calendar;
   /** Without it, `register` publishes a wildcard address as it is. */
   readonly ownAddresses?: OwnAddresses;
   /** Without it, a program that has read a registration's `lost` signal counts as listening to it. */
@@ -36,6 +38,12 @@ export type ClientDeps = {
   readonly processId?: string;
   /** The host name and the pid, which `doozer locks` shows. */
   readonly processName?: string;
+};
+
+/** Carries the holders of locks through asynchronous calls, as Node's `AsyncLocalStorage` does. */
+export type LockContext = {
+  run<T>(holders: readonly object[], work: () => T): T;
+  getStore(): readonly object[] | undefined;
 };
 
 /** Local files that only this user may read. */

@@ -37,12 +37,36 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const options = { name: '<b>w1</b>', lengthMs, signal: stop.signal };
     const sharing = site.client.share('/jobs/billing', 4, task, options);
     const page = await site.open('/$locks?search=billing');
-    await page.waitForSelector('[data-label=holder]:has-text("Shards: 4. Without an owner: none")');
+    await page.waitForSelector('[data-label=holder]:has-text("Workers: 1")');
     await page.click('.rows th a');
     await page.waitForSelector('[data-label=shards]:text-is("0-3")');
     expect(await page.textContent('.rows bdi')).toBe('<b>w1</b>');
+    await expectAccessible(page);
     stop.abort();
     await sharing;
+    await page.waitForSelector('text=This job has no workers');
+  });
+
+  test('shows a failing shard and a schedule as text', async () => {
+    const stop = new AbortController();
+    const options = { lengthMs, onRetry: () => {}, signal: stop.signal };
+    const fail = () => Promise.reject(new Error('<i>no</i> postgres://app:hunter2@db'));
+    const running = [
+      site.client.share('/jobs/failing', 1, fail, options),
+      site.client.schedule('/jobs/often', '* * * * * *', fail, options),
+    ];
+    await eventually(async () =>
+      expect((await site.client.get('/jobs/often/.schedule'))?.text()).toContain('(hidden)'),
+    );
+    const page = await site.open('/$jobs');
+    const error = 'bdi:text-is("<i>no</i> postgres://app:(hidden)@db")';
+    await page.waitForSelector(`[data-label="last result"] ${error}`);
+    await expectToFit(page);
+    await expectAccessible(page);
+    await page.click('.rows th a:text-is("/jobs/failing")');
+    await page.waitForSelector(`tr.bad [data-label="last error"] ${error}`);
+    stop.abort();
+    await Promise.all(running);
   });
 
   test('releases the confirmed holder of a lock, and never its successor', async () => {

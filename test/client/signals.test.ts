@@ -1,7 +1,9 @@
 // Every wait of a client ends when its signal is aborted. A new method needs a row here.
+
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { logIndex, must, nodeId } from '../../src/base/index.ts';
+import { calendar } from '../../src/client/connect/calendar.ts';
 import { Client, del } from '../../src/client/index.ts';
 import { opened, outcomeOf, settle, World } from './world.ts';
 
@@ -65,6 +67,9 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   semaphore: (client, bounds) => client.semaphore('/a', 2, bounds),
   lead: (client, bounds) => client.lead('/a', '', () => {}, bounds).then(() => ({ done: true })),
   share: (client, bounds) => client.share('/a', 1, () => {}, bounds).then(() => ({ done: true })),
+  schedule: (client, bounds) =>
+    client.schedule('/a', '* * * * *', () => {}, bounds).then(() => ({ done: true })),
+  once: (client, bounds) => client.once('/a', () => {}, bounds),
   getJson: (client, bounds) => client.getJson('/a', bounds),
   setJson: (client, bounds) => client.setJson('/a', 1, bounds),
   update: (client, bounds) => client.update('/a', () => '', bounds),
@@ -121,13 +126,16 @@ const numbered = [
 
 /** The expected outcome of an abort. A stream ends without an error. */
 const expectedOutcome = (name: string): unknown =>
-  ['watch', 'watchTransactions', 'follow', 'observe', 'lead', 'share'].includes(name)
+  ['watch', 'watchTransactions', 'follow', 'observe', 'lead', 'share', 'schedule'].includes(name)
     ? { done: true }
     : {
         ...{ code: 'ERR_CANCELLED', cause: abortReason },
         ...(['get', 'wait', 'service'].includes(name) && { effect: 'none' }),
       };
 const abortReason = new Error('enough');
+
+// The fake clock does not wait for the import of the parser.
+await calendar.parse('* * * * *', 'UTC');
 
 /** Starts a wait, aborts its signal, and returns the outcome. */
 async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<unknown> {

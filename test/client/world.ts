@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { ClusterError, createPrng, must } from '../../src/base/index.ts';
+import { calendar } from '../../src/client/connect/calendar.ts';
 import { connectOptionNames } from '../../src/client/connect/options.ts';
 import { Client, type ClientDeps, type ClientOptions } from '../../src/client/index.ts';
 import type { Dial, Socket } from '../../src/io/interfaces/index.ts';
@@ -39,6 +40,8 @@ class ClientClock extends FakeClock {
 export class World {
   readonly clock = new ClientClock();
   readonly cluster = new FakeCluster();
+  /** The Unix time at which the clock started. */
+  originMs = Date.parse('2030-01-01T00:00:00Z');
   readonly nodes: readonly FakeNode[];
   /** Addresses dialled, in order. */
   readonly dialled: string[] = [];
@@ -52,13 +55,15 @@ export class World {
     rejectUnknownOptions(options, connectOptionNames);
     const { clock } = this;
     const parts = {
-      clock,
-      dial: this.dial,
-      prng: createPrng(seed),
-      lockContext: new AsyncLocalStorage(),
-      ...more,
+      ...{ clock, dial: this.dial, prng: createPrng(seed), calendar: this.calendar() },
+      ...{ lockContext: new AsyncLocalStorage(), ...more },
     };
     return new Client(parts, { addresses: ['n1:1'], ...options });
+  }
+
+  /** A calendar that follows the fake clock. */
+  calendar(aheadMs = 0) {
+    return { ...calendar, nowMs: () => this.originMs + this.clock.now() + aheadMs };
   }
 
   /** Advances time enough for several consecutive requests and a reconnect. */

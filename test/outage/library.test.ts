@@ -31,7 +31,7 @@ const offlineCalls = [
     'Admin.getChangeId',
     'Admin.recordsPurposes',
     'Lease.leftMs',
-    'Shard.progress',
+    'NamedShard.progress',
   ],
 ];
 

@@ -86,28 +86,6 @@ test('the second candidate takes over when the leader dies', async () => {
   await until(async () => (await client.get('/report'))?.text().startsWith('by two'), 'two works');
 });
 
-test('a cron job that starts on several machines runs once @slow', async () => {
-  const today = '2028-02-29';
-  const lock = await client.lock('/locks/clean-up');
-  const machines = Array.from({ length: 4 }, () => run('cron+onLeapDay').ended);
-  await until(
-    async () => (await client.list('/locks/clean-up').toArray()).length === 5,
-    'all machines are waiting',
-  );
-  await lock.release();
-  const results = (await Promise.all(machines)).sort();
-  expect(results).toEqual([...Array(3).fill(`done already, ${today}\n0`), `done, ${today}\n0`]);
-});
-
-test('a cron job runs despite an invalid record, and again if its machine dies @slow', async () => {
-  await client.set('/done/clean-up', 'never');
-  const first = run('cron+endless');
-  await first.prints('working');
-  first.kill();
-  await client.revoke((await client.walk('/locks/clean-up/*').toArray())[0].lease);
-  expect(await run('cron').ended).toMatch(/^done, /);
-});
-
 test('a job is set aside if it keeps throwing or crashing, or its count is invalid @slow', async () => {
   const add = async (text, attempts) => {
     const { path } = await client.createNumbered('/jobs/todo/', text);

@@ -33,11 +33,9 @@ const withWork = (body: string) => (source: string) =>
     .replace('DelayMs = 5000', 'DelayMs = 1000');
 
 const variants = {
-  onLeapDay: (source: string) => source.replace('new Date()', "new Date('2028-02-29')"),
   faulty: withWork(
     `if (_text === 'throw') throw new Error('bad job'); if (_text === 'crash') process.exit(9);`,
   ),
-  endless: withWork(`console.log('working'); await new Promise(() => {});`),
 };
 
 /** Starts a recipe, which is killed when the test ends. `ended` resolves with its output and exit status. */

@@ -114,12 +114,31 @@ test('shows a shared job as one entry, with the shards of each worker', async ()
   await client.lock(`${path}/.share/2`, { lengthMs });
   void client.share(path, 4, task, { name: 'w1', lengthMs });
   await eventually(async () =>
-    expect((await read({ name: 'locks' })).page?.rows).toMatchObject([
-      { path, kind: 'share', holders: 1, share: { count: 4, unowned: '2' } },
+    expect((await read({ name: 'job', subject: path })).workers).toMatchObject([
+      { name: 'w1', shards: '0-1,3' },
     ]),
   );
-  expect((await read({ name: 'lock', subject: `${path}/.share` })).page?.rows).toMatchObject([
-    { value: 'w1', status: 'holding', shards: '0-1,3' },
+  expect((await read({ name: 'locks' })).page.rows).toMatchObject([
+    { path, kind: 'share', holders: 1 },
+  ]);
+  const search = async (text) =>
+    (await read({ name: 'job', subject: path, search: text })).page.rows.map(({ name }) => name);
+  expect([await search('1'), await search(`pid ${process.pid}`)]).toEqual([['1'], ['0', '1', '3']]);
+});
+
+test('lists the jobs that no process works on', async () => {
+  const { client, read } = await startNode({});
+  await client.once('/migrations/42', () => {});
+  const stop = new AbortController();
+  const task = ({ save }) => save('').then(() => stop.abort());
+  await client.share('/deep/down/job', 1, task, { lengthMs, signal: stop.signal });
+  await client.set('/app/.env', 'A=1');
+  expect((await read({ name: 'jobs' })).page.rows).toMatchObject([
+    { path: '/deep/down/job', state: 'no owner', shards: 1, workers: 0 },
+    { path: '/migrations/42', state: 'done' },
+  ]);
+  expect((await read({ name: 'job', subject: '/deep/down/job' })).page.rows).toMatchObject([
+    { name: '0', worker: null, savedMs: expect.any(Number) },
   ]);
 });
 

@@ -21,6 +21,7 @@ const startedByName = ['node-worker', 'node-copier'];
 export const licenceByIncludedPackage = {
   ws: 'LICENSE',
   msgpackr: 'LICENSE',
+  croner: 'LICENSE',
   'jsonc-parser': 'LICENSE.md',
   'smol-toml': 'LICENSE',
   yaml: 'LICENSE',

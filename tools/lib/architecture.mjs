@@ -41,7 +41,7 @@ export const modules = {
   'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['@aws-sdk/credential-provider-login', '@aws-sdk/credential-provider-sso', '@aws-sdk/nested-clients', '@smithy/credential-provider-imds', '@smithy/core', '@smithy/fetch-http-handler', 'aws4fetch', 'undici'] },
   client:                   { kind: 'ported', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/secrets', 'core/documents', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
   'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
-  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/directories', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
+  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/directories', 'io/tls', 'client', 'client/discovery'], npm: ['croner', 'ws'] },
   'server/values':          { kind: 'ported', may: ['base', 'core/tree', 'io/interfaces'], npm: [] },
   'server/wal':             { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'server/values'], npm: [] },
   'server/peer':            { kind: 'ported', may: ['base', 'protocol', 'io/interfaces', 'io/async'], npm: [] },

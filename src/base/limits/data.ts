@@ -182,8 +182,14 @@ export const dataLimits = {
   deleteTreeIdleStepsMax: 1000,
   /** The permits of a client's semaphore. Each acquisition reads that many entries. */
   semaphorePermitsMax: 1000,
-  /** The shards of a shared job. One worker may run all of them, with two watches for each. */
+  /** The shards of a shared job. One worker may run all of them. */
   shardsMax: 4096,
+  /** The characters of a named shard's name, which is part of the paths of its lock and its checkpoint. */
+  shardNameLengthMax: 1024,
+  /** How long the checkpoint of a named shard outlives its file. */
+  orphanCheckpointMs: 30 * 86_400_000,
+  /** The characters of the error that a job records. */
+  jobErrorLengthMax: 500,
   /** The workers of a shared job, and the characters of a worker's name. Its plan is one file that lists them. */
   shareWorkersMax: 1000,
   shareNameLengthMax: 128,

@@ -189,7 +189,15 @@ export const leadRules = {
 } as const satisfies OptionRules;
 
 export const shareRules = {
-  names: [...leadRules.names, 'name', 'restartMs', 'stopTimeoutMs', 'progressTimeoutMs'],
+  names: [...leadRules.names, 'name', 'restartMs', 'stopTimeoutMs', 'progressTimeoutMs', 'convert'],
+} as const satisfies OptionRules;
+
+export const eachRules = { names: ['each'] } as const satisfies OptionRules;
+
+export const onceRules = { names: ['lengthMs', 'signal'] } as const satisfies OptionRules;
+
+export const scheduleRules = {
+  names: [...leadRules.names, 'timeZone', 'catchUp'],
 } as const satisfies OptionRules;
 
 export const deleteTreeRules = {

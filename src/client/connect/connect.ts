@@ -25,11 +25,11 @@ import {
   Client,
   type ClientOptions,
   checkDuration,
-  type Holder,
   setPromiseGuard,
   setWarningHandler,
 } from '../index.ts';
 import { Cable } from './cable.ts';
+import { calendar } from './calendar.ts';
 import {
   adviseOnSecret,
   explainDefaultCluster,
@@ -254,11 +254,12 @@ function createClient(options: ClientOptions, dial: Dial): Client {
   const cable = new Cable();
   const deps = {
     dial: cable.wrapDial(dial),
+    calendar,
     clock: processClock,
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
     closed: () => clearInterval(keepProcessAlive),
-    lockContext: new AsyncLocalStorage<readonly Holder[]>(),
+    lockContext: new AsyncLocalStorage<readonly object[]>(),
     ownAddresses: {
       listReachable: listReachableAddresses,
       follow: followOwnAddress,

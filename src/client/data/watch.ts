@@ -36,6 +36,8 @@ type WatchPlan = {
   readonly groupsByEntry: boolean;
   /** If true, the watch precedes others, and ends if the node has no capacity. The lock then reads its files. */
   readonly isForLock: boolean;
+  /** If set, a lock's watch outlasts this many refusals in a row, and then fails with ERR_OVERLOADED. */
+  readonly refusalsMax?: number;
   /** If set, the watch fails with ERR_COMPACTED unless the client has this scope id. */
   readonly scopeId?: number | undefined;
   /** The first revision to include, or `null` for the one after `getCurrentRevision`. */
@@ -87,6 +89,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
    * capacity.
    */
   #credits = 0;
+  #refusals = 0;
   /** Set when the watch ends, with the error or `null`. Queued events are delivered first. */
   #ended: { readonly error: ClusterError | null } | null = null;
 
@@ -167,6 +170,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
   onReply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'events') {
       const { entryEnds, events } = reply;
+      this.#refusals = 0;
       for (const [i, event] of events.entries())
         this.#onEvent(event, entryEnds?.[i] ?? event.revision);
       this.#advanceNextRevision(reply.progress + 1);
@@ -253,7 +257,13 @@ export class Watch<Item extends Event | readonly Event[] = Event>
       return;
     }
     this.#deps.queue.recordRefusal(this, failure);
-    if (this.isForLock && failure.code === 'ERR_OVERLOADED') this.#end(null);
+    const { refusalsMax } = this.#plan;
+    if (
+      this.isForLock &&
+      failure.code === 'ERR_OVERLOADED' &&
+      ++this.#refusals > (refusalsMax ?? 0)
+    )
+      this.#end(refusalsMax === undefined ? null : failure);
     else this.#deps.queue.add(this);
   }
 
@@ -323,9 +333,9 @@ export class Watches {
     errorPrefix: string,
     glob: string,
     options: WatchOptions,
-    scopeId?: number,
+    terms: Partial<Pick<WatchPlan, 'scopeId' | 'isForLock' | 'refusalsMax'>> = {},
   ): Watch<readonly Event[]> {
-    const plan = { ...this.#createPlan(errorPrefix, glob, options), groupsByEntry: true, scopeId };
+    const plan = { ...this.#createPlan(errorPrefix, glob, options), groupsByEntry: true, ...terms };
     return new Watch<readonly Event[]>(this.#watchDeps, plan).start();
   }
 

@@ -1,6 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { PendingWork } from '../transport/pending-work.ts';
+import type { LockContext } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { AwaitingFrame } from './awaiting-frame.ts';
 import { QueueEntry } from './queue.ts';
@@ -14,12 +15,6 @@ export type Holder = {
   readonly what: string;
   /** Set by `withLock`: the lock's absolute directory, and the frame that awaits the function. */
   readonly exclusive?: { readonly path: string; readonly frame: AwaitingFrame };
-};
-
-/** Carries the holders through asynchronous calls, as Node's `AsyncLocalStorage` does. */
-export type LockContext = {
-  run<T>(holders: readonly Holder[], work: () => T): T;
-  getStore(): readonly Holder[] | undefined;
 };
 
 /**
@@ -52,7 +47,8 @@ export class LockHolders {
   /** The running holders from which the current call descends, the outermost first. */
   get callers(): readonly Holder[] {
     if (this.isEmpty) return [];
-    return this.#context?.getStore()?.filter((holder) => this.#running.has(holder)) ?? [];
+    const inherited = (this.#context?.getStore() ?? []) as readonly Holder[];
+    return inherited.filter((holder) => this.#running.has(holder));
   }
 
   /** Runs `work`, which must release the entry. @throws ERR_STOPPED if the client is closing. */

@@ -1,6 +1,7 @@
 // The plan says which worker should run which shards. It is stored, so that it outlasts the workers'
 // leases. It decides only what is tried: the locks of the shards keep a wrong plan safe.
 import { isRecord, parseRecord } from '../../base/index.ts';
+import type { Division, ShareWorker } from '../../core/locks/index.ts';
 
 export type Assignment = {
   readonly name: string;
@@ -16,49 +17,74 @@ export type PlannedWorker = Omit<Assignment, 'shards'> & {
   readonly isAway: boolean;
 };
 
-/** Divides `count` shards evenly among the workers, with the fewest changes to `previous`. */
+/**
+ * Divides the shards evenly among the workers, with the fewest changes to `previous`. Unless `mayMove`, it only
+ * gives out the shards that have no worker.
+ */
 export function assignShards(
-  count: number,
+  ids: readonly number[],
   previous: Plan,
   workers: readonly PlannedWorker[],
+  mayMove = true,
 ): Plan {
-  const free = new Set(Array.from({ length: count }, (_, id) => id));
+  const free = new Set(ids);
   const shardsByName = new Map(previous.map(({ name, shards }) => [name, shards]));
   const next = workers.map((worker) => ({
     ...worker,
     shards: shardsByName.get(worker.name)?.filter((id) => free.delete(id)) ?? [],
   }));
-  // The remainder of the division goes to those that have the most already.
-  const present = next
-    .filter(({ isAway }) => !isAway)
-    .sort((a, b) => b.shards.length - a.shards.length);
-  const total = present.reduce((sum, { shards }) => sum + shards.length, free.size);
-  const quotaAt = (i: number): number => Math.ceil((total - i) / present.length);
-  const spare = [...free, ...present.flatMap(({ shards }, i) => shards.splice(quotaAt(i)))];
-  for (const [i, { shards }] of present.entries())
-    shards.push(...spare.splice(0, quotaAt(i) - shards.length));
+  const present = next.filter(({ isAway }) => !isAway).map(({ shards }) => shards);
+  if (mayMove) balance(present, free);
+  else
+    for (const id of free)
+      present.reduce((least, one) => (one.length < least.length ? one : least)).push(id);
   return next.map(({ name, restartMs, shards }) => ({ name, restartMs, shards }));
 }
 
-/** Gives `shard` to the candidate with the fewest shards, which `assignShards` then lets keep it. */
-export function handOver(plan: Plan, shard: number, candidates: ReadonlySet<string>): Plan {
-  const [receiver] = plan
-    .filter(({ name }) => candidates.has(name))
-    .sort((a, b) => a.shards.length - b.shards.length);
-  if (receiver === undefined) return plan;
-  return plan.map((one) => ({
-    ...one,
-    shards: one === receiver ? [shard, ...one.shards] : one.shards.filter((id) => id !== shard),
-  }));
+function balance(shares: readonly number[][], free: ReadonlySet<number>): void {
+  // The remainder of the division goes to those that have the most already.
+  const sorted = shares.toSorted((a, b) => b.length - a.length);
+  const total = sorted.reduce((sum, { length }) => sum + length, free.size);
+  const quotaAt = (i: number): number => Math.ceil((total - i) / sorted.length);
+  const spare = [...free, ...sorted.flatMap((shards, i) => shards.splice(quotaAt(i)))];
+  for (const [i, shards] of sorted.entries())
+    shards.push(...spare.splice(0, quotaAt(i) - shards.length));
 }
 
-export const formatPlan = (count: number, workers: Plan): string =>
-  JSON.stringify({ count, workers });
+/**
+ * Returns the shards that the worker `name` should run. A shard that its planned worker refuses is lent to
+ * one that does not, or else stays. The plan is unchanged, so no other shard moves.
+ */
+export function findOwnShards(
+  plan: Plan,
+  present: readonly Pick<ShareWorker, 'name' | 'refused'>[],
+  name: string,
+): number[] {
+  const refusedByName = new Map(present.map((one) => [one.name, new Set(one.refused)]));
+  const borrowers = present.filter(({ refused }) => refused !== undefined).map((one) => one.name);
+  return plan.flatMap((planned) => {
+    const refused = refusedByName.get(planned.name);
+    if (!refused?.size) return planned.name === name ? planned.shards : [];
+    const others = borrowers.filter((one) => one !== planned.name);
+    const findOwner = (id: number): string => {
+      for (let i = 0; refused.has(id) && i < others.length; i++) {
+        const other = others[(id + i) % others.length] as string;
+        if (!refusedByName.get(other)?.has(id)) return other;
+      }
+      return planned.name;
+    };
+    return planned.shards.filter((id) => findOwner(id) === name);
+  });
+}
 
-/** A plan that is damaged, or is for another count, is empty. */
-export function parsePlan(count: number, text: string): Plan {
-  const { count: planned, workers } = parseRecord(text) ?? {};
-  return planned === count && Array.isArray(workers) ? workers.filter(isAssignment) : [];
+export const formatPlan = ({ count, each }: Division, workers: Plan): string =>
+  JSON.stringify({ count, each, workers });
+
+/** A plan that is damaged, or is for another division, is empty. */
+export function parsePlan(division: Division, text: string): Plan {
+  const { count, each, workers } = parseRecord(text) ?? {};
+  const isOwn = count === division.count && each === division.each;
+  return isOwn && Array.isArray(workers) ? workers.filter(isAssignment) : [];
 }
 
 const isAssignment = (one: unknown): one is Assignment =>

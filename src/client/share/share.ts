@@ -1,39 +1,31 @@
 // Implements `Namespace.share`: keeps one worker in the job, and runs the shards that the plan gives it.
-import {
-  ClusterError,
-  errorMessage,
-  getErrorCode,
-  limits,
-  rethrowAsPartial,
-} from '../../base/index.ts';
-import { parseShareWorker } from '../../core/locks/index.ts';
-import { forwardAbort, pause } from '../../io/async/index.ts';
+import { errorMessage, getErrorCode, rethrowAsPartial } from '../../base/index.ts';
+import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { ClientComponents } from '../components.ts';
-import type { Lease } from '../leases/lease.ts';
 import { isCausedByClose } from '../locks/election.ts';
-import { QueueEntry } from '../locks/queue.ts';
-import { isQueueEntry } from '../locks/queue-search.ts';
+import { isSurvivable, retryDelayMs } from '../locks/job-errors.ts';
+import type { QueueEntry } from '../locks/queue.ts';
 import { isTemporary } from '../transport/reply-errors.ts';
 import { warnEachTime } from '../warnings.ts';
 import { checkShareArguments } from './arguments.ts';
-import { checkJoinable, Fleet, toWorkersDirectory } from './fleet.ts';
-import { isSurvivable, retryDelayMs } from './retries.ts';
+import { Fleet } from './fleet.ts';
+import { adoptLayout } from './layout.ts';
+import { Membership } from './membership.ts';
+import { Orphans } from './orphans.ts';
+import { Refusals } from './refusals.ts';
 import { runShard } from './run-shard.ts';
-import type { Job, ShardTask, ShareOptions } from './types.ts';
-
-/** Leaves room for the entries of earlier runs whose deletion is still being retried. */
-const shardsPerLease = limits.leaseFilesMax / 2;
-
-type Membership = { readonly entry: QueueEntry; readonly leases: readonly Lease[] };
+import type { Job } from './types.ts';
+import { WatchRefusedError } from './view.ts';
 
 export async function share(
   components: ClientComponents,
   client: Job['client'],
-  [path, count, task, given]: readonly [string, number, ShardTask, ShareOptions],
+  args: Parameters<typeof checkShareArguments>,
 ): Promise<void> {
-  const { drainController, holders, requests } = components;
+  const { calendar, drainController, holders, requests } = components;
   const { clock, connections, prng } = requests.deps;
-  const options = checkShareArguments(path, count, task, given);
+  const [path, , task] = args;
+  const { count, each, options } = checkShareArguments(...args);
   const name = options.name ?? `${components.processName} ${prng.below(2 ** 30).toString(36)}`;
   const stop = new AbortController();
   const failures: unknown[] = [];
@@ -41,9 +33,10 @@ export async function share(
     if (!(connections.isClosed && isCausedByClose(error))) failures.push(error);
     stop.abort();
   };
-  const report = (error: unknown, shard: number | null): void => {
+  const report = (error: unknown, shard: string | null): void => {
     try {
-      if (options.onRetry !== undefined) options.onRetry(error, shard);
+      if (options.onRetry !== undefined)
+        options.onRetry(error, shard !== null && each === null ? Number(shard) : shard);
       else if (!isTemporary(error))
         warnEachTime(
           `${shard === null ? 'The job' : `Shard ${shard} of`} "${path}": ${errorMessage(error)}`,
@@ -52,103 +45,134 @@ export async function share(
       fail(thrown);
     }
   };
-  const worker = { name, count, restartMs: options.restartMs ?? 0, isLeaving: false };
-  const deps = { client, clock, holders, prng };
-  const job = { ...deps, fail, options, path, report, stopped: stop.signal, task, worker };
+  const division = { count, ...(each !== null && { each: client.toAbsolute(each) }) };
+  const worker = {
+    name,
+    ...division,
+    restartMs: options.restartMs ?? 0,
+    isLeaving: false,
+    refused: [],
+  };
+  const deps = { client, clock, holders, prng, wallMs: calendar.nowMs };
+  const job = { ...deps, each, fail, options, path, report, stopped: stop.signal, task, worker };
   if (options.signal) forwardAbort(stop, options.signal);
   forwardAbort(stop, drainController.signal);
 
-  let membership: Membership | null = null;
+  /** It ends only after the next join, so that the other workers never see this one absent. */
+  let previous: Membership | null = null;
+  let hasWorked = false;
   for (let attempt = 0; !stop.signal.aborted; attempt++) {
+    const member = new Membership(job);
     try {
-      const previous: Membership | null = membership;
-      membership = await join(job);
-      // Only now, so that the other workers never see this one absent.
-      void revoke(previous?.leases);
-      attempt = 0;
-      await work(job, membership, previous !== null);
-    } catch (error) {
+      const entry = await member.join();
+      void previous?.close();
+      previous = member;
+      const checkpointsDirectory = await adoptLayout(job, member, entry);
+      const isRejoining = hasWorked;
+      [attempt, hasWorked] = [0, true];
+      await work(job, member, { entry, checkpointsDirectory, isRejoining });
+    } catch (thrown) {
+      const isInterrupted = member.signal.aborted && getErrorCode(thrown) === 'ERR_CANCELLED';
+      const error: unknown = isInterrupted ? member.signal.reason : thrown;
+      if (member !== previous) await member.close();
       if (stop.signal.aborted || getErrorCode(error) === 'ERR_STOPPED') break;
-      if (membership === null ? isTemporary(error) : isSurvivable(error)) report(error, null);
+      const isRefused = error instanceof WatchRefusedError;
+      if (isRefused) void previous?.close();
+      if (isRefused || (hasWorked ? isSurvivable(error) : isTemporary(error))) report(error, null);
       else fail(error);
       await pause(clock, retryDelayMs(attempt, error, prng), stop.signal);
     }
   }
   // Removes the listeners from the two signals.
   stop.abort();
-  await revoke(membership?.leases);
+  await previous?.close();
   if (failures.length === 0) return;
-  if (membership !== null) rethrowAsPartial(failures[0]);
+  if (hasWorked) rethrowAsPartial(failures[0]);
   throw failures[0];
 }
 
-/** A failed revocation is retried in the background. */
-const revoke = (leases: readonly Lease[] = []): Promise<unknown> =>
-  Promise.all(leases.map((lease) => lease.release().catch(() => undefined)));
-
-async function join(job: Job): Promise<Membership> {
-  const { client, options, stopped: signal, worker } = job;
-  const directory = toWorkersDirectory(job);
-  // Checking first keeps a misconfigured worker from making others fail. `Fleet` decides a race.
-  const files = await client.walk(`${directory}/*`, { signal }).toArray();
-  const running = files.filter(isQueueEntry).flatMap((file) => parseShareWorker(file.text()) ?? []);
-  checkJoinable(job, running);
-  const leases: Lease[] = [];
-  try {
-    while (leases.length * shardsPerLease < worker.count)
-      leases.push(await client.grant(options.lengthMs, { signal }));
-    const place = { body: JSON.stringify(worker), lease: leases[0] as Lease };
-    return { entry: await QueueEntry.join(client, directory, place, signal), leases };
-  } catch (error) {
-    void revoke(leases);
-    throw error;
-  }
-}
+type Place = {
+  readonly entry: QueueEntry;
+  readonly checkpointsDirectory: string;
+  readonly isRejoining: boolean;
+};
 
 /**
  * Runs this worker's shards until it stops, and resolves when their tasks have returned.
  *
  * @throws ERR_LOCK_LOST or ERR_NO_LEASE if it must join again.
  */
-async function work(job: Job, { entry, leases }: Membership, isRejoining: boolean): Promise<void> {
-  const { client, stopped, worker } = job;
-  const end = new AbortController();
-  const { signal } = end;
-  for (const cause of [stopped, entry.lost, ...leases.map(({ lost }) => lost)])
-    forwardAbort(end, cause);
-  const fleet = new Fleet(job, entry.path, isRejoining);
-  const stopByShard = new Map<number, AbortController>();
-  const runByShard = new Map<number, Promise<void>>();
-  const onError = (error: unknown): void => end.abort(error);
+async function work(job: Job, member: Membership, place: Place): Promise<void> {
+  const { client, clock, each, stopped, worker } = job;
+  const { checkpointsDirectory, entry, isRejoining } = place;
+  const { shards, signal } = member;
+  const fleet = new Fleet(job, member, entry.path, isRejoining);
+  const refusals = new Refusals(job);
+  const orphans = new Orphans(job, shards, checkpointsDirectory);
+  const stopById = new Map<number, AbortController>();
+  const runByName = new Map<string, Promise<void>>();
 
-  function start(id: number): void {
+  function start(id: number, name: string): void {
     const stop = new AbortController();
     forwardAbort(stop, signal);
-    stopByShard.set(id, stop);
-    const lease = leases[Math.floor(id / shardsPerLease)] as Lease;
-    const run = { id, job, lease, onStalled: () => fleet.moveAway(id), signal: stop.signal };
-    const previous = runByShard.get(id) ?? Promise.resolve();
-    runByShard.set(id, previous.then(() => runShard(run)).catch(onError));
+    stopById.set(id, stop);
+    const checkpointPath = `${checkpointsDirectory}/${name}`;
+    const run = { checkpointPath, id, job, member, name, refusals, signal: stop.signal };
+    const running = (runByName.get(name) ?? Promise.resolve())
+      .then(() => runShard(run))
+      .catch(member.end)
+      .then(() => void (runByName.get(name) === running && runByName.delete(name)));
+    runByName.set(name, running);
   }
 
-  const planning = fleet.keepPlanning(signal).catch(onError);
-  try {
-    for await (const files of client.follow(`${toWorkersDirectory(job)}/*`, { signal })) {
-      fleet.update(files);
-      const own = new Set(fleet.ownShards);
-      for (const [id, stop] of stopByShard)
-        if (!own.has(id) && stopByShard.delete(id)) stop.abort();
-      for (const id of own) if (!stopByShard.has(id)) start(id);
-    }
-    onError(new ClusterError('ERR_STOPPED', 'The client is closed'));
-  } catch (error) {
-    onError(error);
+  let isUpdateDue = false;
+  function update(): void {
+    isUpdateDue = false;
+    if (signal.aborted) return;
+    fleet.update();
+    const own = new Set(fleet.findOwnShards());
+    for (const [id, stop] of stopById) if (!own.has(id) && stopById.delete(id)) stop.abort();
+    for (const id of own) if (!stopById.has(id)) start(id, shards.nameOf(id) as string);
   }
+  member.onChange = (names) => {
+    if (signal.aborted) return;
+    if (each !== null) orphans.onChange(names);
+    // A burst of changes shares one update.
+    if (!isUpdateDue) clock.soon(update);
+    isUpdateDue = true;
+  };
+  member.onChange([]);
+
+  const duties = [
+    fleet.keepPlanning(signal),
+    refusals.keepTrying(fleet, signal),
+    refusals.keepPublishing(entry, signal),
+    watchForStall(job, signal),
+    ...(each === null ? [] : [orphans.keepChecking(each, () => fleet.isOldest, signal)]),
+  ].map((duty) => duty.catch(member.end));
+  await waitForAbort(signal);
   // The successors queue up while the tasks stop. The entry stays, so that the count cannot change meanwhile.
   const leaving = JSON.stringify({ ...worker, isLeaving: true });
   const { guard, lease, path } = entry;
   const announcing =
     stopped.aborted && !entry.isLost && client.set(path, leaving, { guard, lease }).catch(() => 0);
-  await Promise.all([planning, announcing, ...runByShard.values()]);
+  await Promise.all([...duties, announcing, ...runByName.values()]);
   signal.throwIfAborted();
+}
+
+/** Reports a stall of the process that has cost the worker its lease. Otherwise the loss would pass for an outage. */
+async function watchForStall(job: Job, signal: AbortSignal): Promise<void> {
+  const { clock, options, stopped } = job;
+  const { lengthMs } = options;
+  const intervalMs = lengthMs / 4;
+  let [stallMs, earlierStallMs] = [0, 0];
+  while (!signal.aborted) {
+    const startMs = clock.now();
+    await pause(clock, intervalMs, signal);
+    [stallMs, earlierStallMs] = [clock.now() - startMs, stallMs];
+  }
+  const longestMs = Math.round(Math.max(stallMs, earlierStallMs));
+  if (stopped.aborted || longestMs < lengthMs / 2 || !isTemporary(signal.reason)) return;
+  const text = `The process stalled for up to ${longestMs} ms, so its lease of ${lengthMs} ms ended, and the work since each shard's last save is repeated; keep tasks from blocking the event loop, or raise "lengthMs"`;
+  job.report(new Error(text, { cause: signal.reason }), null);
 }

@@ -1,6 +1,6 @@
 import { isExpiry } from '../../base/index.ts';
 import { isInEtcd, type Path, path as toPath } from '../paths/index.ts';
-import { shareDirectoryName, workersDirectoryName } from './share.ts';
+import { shareDirectoryName } from './share.ts';
 
 export const locksDirectory: Path = toPath('/lock');
 
@@ -25,14 +25,14 @@ export type EntryPlacement = {
   /** False for a file that only blocks the queue, such as a copy or one that has lost its lease. */
   readonly hasOwner: boolean;
   readonly hasPermit: boolean;
-  /** In a shared job, the shard that the entry holds or waits for. The other entries are its workers. */
-  readonly shard?: number;
+  /** In a shared job, the name of the entry's queue, such as `workers` or a shard's id. */
+  readonly part?: string;
 };
 
 /** The ids that a cluster generates are longer than most names that happen to be hexadecimal. */
 const generatedLeaseName = /^[0-9a-f]{12,16}=$/;
 const queueEntryName = /^[0-9]{16}$/;
-const shareQueue = new RegExp(`^(.*)/\\${shareDirectoryName}/(${workersDirectoryName}|\\d+)$`);
+const shareQueue = new RegExp(`^(.*)/\\${shareDirectoryName}/([^/]+)$`);
 
 /** Returns the `isLeased` of a file. A TTL can hold a single-file lock, but no client queues with one. */
 export const isLeasedForLocks = (path: string, lease: number): boolean =>
@@ -60,10 +60,8 @@ export function locateEntry(file: EntryFile): EntryPlacement | null {
   const token = Number(name);
   const hasOwner = isLeased && token === created;
   const [, job, part] = shareQueue.exec(directory) ?? [];
-  if (job !== undefined) {
-    const shard = part === workersDirectoryName ? {} : { shard: Number(part) };
-    return { ...plain, ...shard, lock: job || '/', kind: 'share', token, hasOwner };
-  }
+  if (part !== undefined)
+    return { ...plain, part, lock: job || '/', kind: 'share', token, hasOwner };
   const [, parent, side] = /^(.+)\/(read|write)$/.exec(directory) ?? [];
   // `doozer lock read` is a plain lock.
   if (parent !== undefined && parent !== locksDirectory && parent !== '/election') {

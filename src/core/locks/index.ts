@@ -12,11 +12,30 @@ export {
 } from './entry.ts';
 export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';
 export {
+  onceFileName,
+  parseOnceRecord,
+  parseScheduleRecord,
+  type RunResult,
+  type ScheduleRecord,
+  scheduleFileName,
+} from './schedule.ts';
+export {
+  type Division,
+  failuresDirectoryName,
   formatShards,
+  isShardName,
+  layoutFileName,
+  leasesDirectoryName,
+  namedQueuePrefix,
+  parseShardFailures,
+  parseShareLayout,
   parseShareWorker,
-  type ShareSummary,
+  type ShardFailures,
+  type ShareLayout,
   type ShareWorker,
   shareDirectoryName,
-  summariseShare,
+  toCheckpointsName,
+  toDivision,
+  toShardName,
   workersDirectoryName,
 } from './share.ts';

@@ -1,69 +1,90 @@
-// The files of a job that workers share. docs/guides/shards.md describes them.
+// The files of a job that workers share. docs/guides/jobs.md describes them.
 import { limits, parseRecord } from '../../base/index.ts';
 
-/** Holds a queue for each shard, and the directory of the workers. */
+/** Holds a queue for each shard, and the two directories below. */
 export const shareDirectoryName = '.share';
 export const workersDirectoryName = 'workers';
+/** Has an entry for each lease of a worker, also of one that stands by. */
+export const leasesDirectoryName = 'leases';
+export const layoutFileName = '.layout';
+export const failuresDirectoryName = '.failures';
+/** Begins the name of a named shard's queue. */
+export const namedQueuePrefix = '=';
+
+/** How a job is divided. */
+export type Division = {
+  /** The number of shards. With `each`, their limit. */
+  readonly count: number;
+  /** The absolute glob of the files that have a shard each. */
+  readonly each?: string;
+};
 
 /** The body of a worker's entry. */
-export type ShareWorker = {
+export type ShareWorker = Division & {
   readonly name: string;
-  /** The number of shards in the job. */
-  readonly count: number;
   /** How long its shards wait for it once it has left. */
   readonly restartMs: number;
   /** It has asked its tasks to stop, and takes no further shard. */
   readonly isLeaving: boolean;
+  /** The shards that keep failing on this worker. A worker that omits it runs only its planned shards. */
+  readonly refused?: readonly number[];
 };
 
-const isShardCount = (count: unknown): count is number =>
-  Number.isInteger(count) && Number(count) >= 1 && Number(count) <= limits.shardsMax;
+/** The division for which the checkpoints were written. */
+export type ShareLayout = Division & {
+  /** The number of conversions. */
+  readonly generation: number;
+};
+
+/** The failures of a shard since its last progress. */
+export type ShardFailures = {
+  readonly count: number;
+  readonly worker: string;
+  /** The last one, masked. */
+  readonly error: string;
+};
+
+export const toCheckpointsName = (generation: number): string =>
+  generation === 0 ? 'checkpoints' : `checkpoints-${generation}`;
+
+/** Returns the part of `path` that the only `*` of `glob` has matched. */
+export const toShardName = (glob: string, path: string): string =>
+  path.slice(glob.indexOf('*'), path.length - (glob.length - glob.indexOf('*') - 1));
+
+export const isShardName = (name: string): boolean =>
+  name !== '' && name.length <= limits.shardNameLengthMax;
+
+export function toDivision({ count, each }: Record<string, unknown>): Division | null {
+  if (typeof count !== 'number' || !Number.isInteger(count)) return null;
+  if (count < 1 || count > limits.shardsMax) return null;
+  return typeof each === 'string' ? { count, each } : { count };
+}
 
 /** Returns `null` for a file that no worker has written. */
 export function parseShareWorker(body: string): ShareWorker | null {
-  const { count, isLeaving, name, restartMs } = parseRecord(body) ?? {};
-  if (typeof name !== 'string' || !isShardCount(count) || typeof restartMs !== 'number')
+  const record = parseRecord(body) ?? {};
+  const { isBarrier, isLeaving, name, refused, restartMs } = record;
+  const division = toDivision(record);
+  if (typeof name !== 'string' || division === null || typeof restartMs !== 'number' || isBarrier)
     return null;
-  return { name, count, restartMs, isLeaving: isLeaving === true };
+  const worker = { ...division, name, restartMs, isLeaving: isLeaving === true };
+  return Array.isArray(refused) ? { ...worker, refused } : worker;
 }
 
-export type ShareSummary<Entry> = {
-  readonly count: number;
-  /** In the order of arrival. */
-  readonly workers: readonly {
-    readonly entry: Entry;
-    readonly name: string;
-    readonly shards: readonly number[];
-  }[];
-  readonly unowned: readonly number[];
-};
+/** Returns `null` for a damaged file. */
+export function parseShareLayout(body: string): ShareLayout | null {
+  const record = parseRecord(body) ?? {};
+  const [division, generation] = [toDivision(record), Number(record['generation'])];
+  const isValid = division !== null && Number.isSafeInteger(generation) && generation >= 0;
+  return isValid ? { ...division, generation } : null;
+}
 
-/** Finds each worker's shards, given all entries of a job. */
-export function summariseShare<Entry extends { readonly shard?: number; readonly token: number }>(
-  entries: readonly Entry[],
-  getBody: (entry: Entry) => string,
-): ShareSummary<Entry> {
-  const workers: { entry: Entry; name: string; shards: number[] }[] = [];
-  const shardsByName = new Map<string, number[]>();
-  const ownerByShard = new Map<number, string>();
-  let count = 0;
-  for (const entry of [...entries].sort((a, b) => a.token - b.token)) {
-    if (entry.shard !== undefined) {
-      if (!ownerByShard.has(entry.shard)) ownerByShard.set(entry.shard, getBody(entry));
-      continue;
-    }
-    const worker = parseShareWorker(getBody(entry));
-    if (worker === null) continue;
-    const shards: number[] = [];
-    count ||= worker.count;
-    workers.push({ entry, name: worker.name, shards });
-    // A later worker with the same name stands by.
-    if (!shardsByName.has(worker.name)) shardsByName.set(worker.name, shards);
-  }
-  const unowned: number[] = [];
-  for (let shard = 0; shard < count; shard++)
-    (shardsByName.get(ownerByShard.get(shard) ?? '') ?? unowned).push(shard);
-  return { count, workers, unowned };
+/** Returns `null` for a damaged file. */
+export function parseShardFailures(body: string): ShardFailures | null {
+  const { count, error, worker } = parseRecord(body) ?? {};
+  if (!Number.isSafeInteger(count) || typeof error !== 'string' || typeof worker !== 'string')
+    return null;
+  return { count: Number(count), error, worker };
 }
 
 /** Formats ascending ids as ranges, such as `0-3,7`. */

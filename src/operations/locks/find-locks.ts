@@ -7,49 +7,59 @@ import {
   listQueueGlobs,
   locateEntry,
   type QueueEntry,
-  type ShareSummary,
-  summariseShare,
 } from '../../core/locks/index.ts';
 import { comparePaths, compileGlob, isInEtcd, type Path } from '../../core/paths/index.ts';
 import { ignoreErrors } from '../errors.ts';
+import { type JobReport, readJobs, toJobPath } from './jobs.ts';
 
 type WalkedEntry = QueueEntry & { readonly file: WalkedFile };
 
-export type FoundEntry = {
+type FoundEntry = {
   readonly file: WalkedFile;
   readonly isHeld: boolean;
-  /** Set if the entry stands for a whole shared job. */
-  readonly share?: ShareSummary<unknown> & { readonly path: string };
 };
 
 export type FoundQueue = LockQueue<WalkedEntry>;
 
-/** Returns the holders and waiters at or below the path or glob `selection`, in queue order. */
-export async function findLocks(client: Client, selection: string): Promise<FoundEntry[]> {
-  const { queues, selectedPaths } = await findQueues(client, selection);
-  return queues
+/** Returns the holders and waiters at or below the path or glob `selection`, in queue order, and the jobs there. */
+export async function findLocks(
+  client: Client,
+  selection: string,
+  nowMs: number,
+): Promise<{ readonly entries: FoundEntry[]; readonly jobs: JobReport[] }> {
+  const { jobMarkers, queues, selectedPaths } = await findQueues(client, selection);
+  const { locks = [], shared = [] } = Object.groupBy(queues, ({ first }) =>
+    first.kind === 'share' ? 'shared' : 'locks',
+  );
+  const entries = locks
     .sort((a, b) => comparePaths(a.id as Path, b.id as Path))
     .flatMap((queue) =>
-      queue.first.kind === 'share'
-        ? toShareEntry(queue)
-        : queue.entries
-            .filter(({ path }) => selectedPaths.has(path))
-            .sort((a, b) => a.token - b.token)
-            .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
+      queue.entries
+        .filter(({ path }) => selectedPaths.has(path))
+        .sort((a, b) => a.token - b.token)
+        .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
     );
+  const sharedPaths = shared.map(({ first }) => first.lock);
+  return { entries, jobs: await readJobs(client, jobMarkers, nowMs, sharedPaths) };
 }
 
 /** Returns the whole queues of those locks, and the paths of their entries that `selection` covers. */
 export async function findQueues(
   client: Client,
   selection: string,
-): Promise<{ readonly queues: FoundQueue[]; readonly selectedPaths: ReadonlySet<string> }> {
+): Promise<{
+  readonly queues: FoundQueue[];
+  readonly selectedPaths: ReadonlySet<string>;
+  readonly jobMarkers: readonly WalkedFile[];
+}> {
+  const jobMarkers = new Map<string, WalkedFile>();
   const queues = new Map<string, LockQueue<WalkedEntry>>();
   const seen = new Set<string>();
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
   const addFiles = async (files: AsyncIterable<WalkedFile>): Promise<void> => {
     for await (const file of files) {
       const { path, revision: changed, lease } = file;
+      if (toJobPath(path) !== null) jobMarkers.set(path, file);
       const created = file.etcdCreated ?? file.created;
       const isLeased = isLeasedForLocks(path, lease);
       if (isLeased && isInEtcd(path)) etcdLeaseIds ??= await readEtcdLeaseIds(client);
@@ -80,12 +90,7 @@ export async function findQueues(
   const used = [...queues.values()].filter(
     ({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path),
   );
-  return { queues: used, selectedPaths };
-}
-
-function toShareEntry({ entries, first }: LockQueue<WalkedEntry>): FoundEntry {
-  const summary = summariseShare(entries, ({ file }) => file.text());
-  return { file: first.file, isHeld: true, share: { ...summary, path: first.lock } };
+  return { queues: used, selectedPaths, jobMarkers: [...jobMarkers.values()] };
 }
 
 /** Maps the leases that this client may see to their etcd ids. */

@@ -1,5 +1,5 @@
 import { decodeUtf8, isExpiry, limits, noLease } from '../../base/index.ts';
-import { formatShards, locksDirectory, summariseShare } from '../../core/locks/index.ts';
+import { locksDirectory, workersDirectoryName } from '../../core/locks/index.ts';
 import { isKubernetesSecret, maskSecrets, secretMask } from '../../core/secrets/index.ts';
 import { type FoundQueue, findQueues } from '../../operations/locks/find-locks.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';
@@ -92,11 +92,7 @@ function reportLock(
   toTexts: (entry: Entry) => string[],
 ): Report {
   const pager = new Pager<() => LockEntry>(query);
-  if (queue?.first.kind === 'share') {
-    for (const row of describeShare(queue, maySeeLease).workers)
-      if (pager.matchesSearch(() => [row.value, row.by, String(row.token)]))
-        pager.add(toSortKey(row.token), () => row, row.status);
-  } else if (queue !== undefined) {
+  if (queue !== undefined) {
     for (const entry of queue.entries.filter((each) => pager.matchesSearch(() => toTexts(each)))) {
       // Keys that one etcd transaction created have the same token.
       const key = toSortKey(entry.token) + toSortKey(entry.file.created);
@@ -136,23 +132,6 @@ function toLockEntry(queue: FoundQueue, entry: Entry, maySeeLease: MaySeeLease):
   };
 }
 
-function describeShare(
-  queue: FoundQueue,
-  maySeeLease: MaySeeLease,
-): { count: number; unowned: string; workers: LockEntry[] } {
-  const { count, unowned, workers } = summariseShare(queue.entries, ({ file }) => file.text());
-  return {
-    count,
-    unowned: formatShards(unowned),
-    workers: workers.map(({ entry, name, shards }) => ({
-      ...toLockEntry(queue, entry, maySeeLease),
-      status: shards.length > 0 ? 'holding' : 'waiting',
-      value: truncateText(name),
-      shards: formatShards(shards),
-    })),
-  };
-}
-
 const countHolders = (queue: FoundQueue): number =>
   queue.entries.filter((entry) => queue.isHeldBy(entry)).length;
 
@@ -171,12 +150,7 @@ export function toLockRow(queue: FoundQueue, maySeeLease: MaySeeLease): LockRow 
     const holders = countHolders(queue);
     return { ...row, holders, waiters: entries.length - holders };
   }
-  const { count, unowned, workers } = describeShare(queue, maySeeLease);
-  return {
-    ...row,
-    holder: workers[0] ?? row.holder,
-    holders: workers.length,
-    waiters: 0,
-    share: { count, unowned },
-  };
+  const workers = entries.filter(({ hasOwner, part }) => hasOwner && part === workersDirectoryName);
+  const holder = workers[0] ? toLockEntry(queue, workers[0], maySeeLease) : row.holder;
+  return { ...row, holder, holders: workers.length, waiters: 0 };
 }

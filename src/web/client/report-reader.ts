@@ -1,5 +1,6 @@
 import type { Report, ReportQuery } from '../reports/types.ts';
 import { openCluster } from './cluster.ts';
+import { openJobs } from './jobs.ts';
 import { openLeases } from './leases.ts';
 import { openLocks } from './locks.ts';
 import type { ReportReader, ReportSource } from './report-source.ts';
@@ -17,6 +18,9 @@ export function openReport(source: ReportSource, { name, subject }: ReportQuery)
     case 'locks':
     case 'lock':
       return openLocks(source);
+    case 'jobs':
+    case 'job':
+      return openJobs(source);
     case 'leases':
     case 'lease':
       return openLeases(source);

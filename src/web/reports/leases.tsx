@@ -22,6 +22,7 @@ import type { LeaseRow, ReportName } from './types.ts';
 
 export const lockLists: [ReportName, string][] = [
   ['locks', 'Locks'],
+  ['jobs', 'Jobs'],
   ['leases', 'Leases'],
 ];
 

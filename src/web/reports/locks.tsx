@@ -40,9 +40,6 @@ const formatLockName = (path: string): string => formatEtcdKey(path)?.replace(/\
 export const formatHolder = ({ value, by, path }: LockEntry): string =>
   value || by || baseName(path);
 
-const formatShare = (workers: number, { count, unowned }: NonNullable<LockRow['share']>): string =>
-  `Workers: ${formatNumber(workers)}. Shards: ${formatNumber(count)}. Without an owner: ${unowned}.`;
-
 const renderProgram = ({ path, token }: LockEntry) => <LockProgram key={token} path={path} />;
 
 const renderHolder = (entry: LockEntry) => (
@@ -96,7 +93,7 @@ function release(lock: LockRow, entry: LockEntry): Promise<boolean> {
 
 function renderRelease(lock: LockRow, entry: LockEntry) {
   // A removed worker would join again at once.
-  if (!canWrite(entry.path) || lock.share) return null;
+  if (!canWrite(entry.path) || lock.kind === 'share') return null;
   const text = entry.status === 'holding' ? 'Release' : 'Remove';
   const label = `${text} ${formatLockName(lock.path)}, token ${entry.token}`;
   return renderAction(text, label, () => release(lock, entry));
@@ -136,17 +133,23 @@ export const renderLocks = (context: PageContext, report: ReportOf<'locks'> | nu
     columns: [
       {
         title: 'lock',
-        cell: ({ id, path }) => (
-          <a href={toReportUrl({ name: 'lock', subject: id })}>{formatLockName(path)}</a>
+        cell: ({ id, kind, path }) => (
+          <a
+            href={toReportUrl(
+              kind === 'share' ? { name: 'job', subject: path } : { name: 'lock', subject: id },
+            )}
+          >
+            {formatLockName(path)}
+          </a>
         ),
       },
       { title: 'kind', cell: ({ kind }) => kind },
       {
         title: 'holder',
         style: 'fill',
-        cell: ({ holder, holders, share }) =>
-          share ? (
-            formatShare(holders, share)
+        cell: ({ holder, holders, kind }) =>
+          kind === 'share' ? (
+            `Workers: ${formatNumber(holders)}`
           ) : (
             <>
               {holders === 0 ? 'none: it waits for a lock below it' : renderHolder(holder)}
@@ -169,11 +172,7 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
   const lock = report?.lock;
   return [
     renderItemTitle(['locks', 'Locks'], formatLockName(lock?.path ?? context.query.subject)),
-    lock && (
-      <p class="summary">
-        {explanations[lock.kind]} {lock.share && formatShare(lock.holders, lock.share)}
-      </p>
-    ),
+    lock && <p class="summary">{explanations[lock.kind]}</p>,
     renderSearch(context, report?.page, {
       hint: 'Search by holder, waiter, program or token',
       statuses: ['holding', 'waiting'],
@@ -193,7 +192,6 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
         },
         { title: 'state', cell: ({ status }) => renderStatus(status) },
         lock?.kind === 'read-write' && { title: 'mode', cell: ({ mode }) => mode },
-        lock?.kind === 'share' && { title: 'shards', style: 'fill', cell: ({ shards }) => shards },
         { title: 'requested by', style: 'fill', cell: (entry) => [entry.by, renderProgram(entry)] },
         ...entryColumns(context, (entry: LockEntry) => entry),
         report?.page.rows.some(({ path }) => canWrite(path)) === true && {

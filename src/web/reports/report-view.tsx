@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { isPlainClick } from '../link.tsx';
 import { renderCluster } from './cluster.tsx';
+import { renderJob, renderJobs } from './jobs.tsx';
 import { renderLease, renderLeases } from './leases.tsx';
 import { renderLock, renderLocks } from './locks.tsx';
 import type { PageContext, ReportOf } from './report-parts.tsx';
@@ -22,6 +23,8 @@ const renderers: Renderers = {
   routes: renderRoutes,
   locks: renderLocks,
   lock: renderLock,
+  jobs: renderJobs,
+  job: renderJob,
   leases: renderLeases,
   lease: renderLease,
   cluster: renderCluster,

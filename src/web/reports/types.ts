@@ -2,10 +2,22 @@
 import type { DirectoryQuotaUse } from '../../core/health/index.ts';
 import type { LockKind as EntryKind } from '../../core/locks/index.ts';
 import type { ListedState } from '../../core/services/index.ts';
+import type { RunReport } from '../../operations/locks/jobs.ts';
+import type { ShardReport, WorkerReport } from '../../operations/locks/shared-job.ts';
 import type { UsageRow } from '../../operations/usage.ts';
 
 export type ReportName =
-  'services' | 'service' | 'routes' | 'locks' | 'lock' | 'leases' | 'lease' | 'cluster' | 'usage';
+  | 'services'
+  | 'service'
+  | 'routes'
+  | 'locks'
+  | 'lock'
+  | 'jobs'
+  | 'job'
+  | 'leases'
+  | 'lease'
+  | 'cluster'
+  | 'usage';
 
 export type ReportQuery = {
   readonly name: ReportName;
@@ -87,8 +99,6 @@ export type LockEntry = {
   readonly sinceMs: number | null;
   /** `null` if the viewer may not see the lease. */
   readonly lease: number | null;
-  /** For a worker of a shared job, its shards, such as `0-3,7`. */
-  readonly shards?: string;
 };
 
 export type LockKind = EntryKind | 'semaphore';
@@ -99,11 +109,21 @@ export type LockRow = {
   readonly path: string;
   readonly kind: LockKind;
   readonly holder: LockEntry;
+  /** Those of a shared job are its workers. */
   readonly holders: number;
   readonly waiters: number;
-  /** For a shared job, whose holders are its workers. */
-  readonly share?: { readonly count: number; readonly unowned: string };
 };
+
+export type JobRow =
+  | RunReport
+  | {
+      readonly kind: 'share';
+      readonly path: string;
+      /** That of its worst shard. */
+      readonly state: ShardReport['state'];
+      readonly shards: number;
+      readonly workers: number;
+    };
 
 export type LeaseRow = {
   readonly id: number;
@@ -160,6 +180,16 @@ export type Report =
   | { readonly name: 'routes'; readonly page: RowPage<RouteRow> }
   | { readonly name: 'locks'; readonly page: RowPage<LockRow> }
   | { readonly name: 'lock'; readonly lock: LockRow | null; readonly page: RowPage<LockEntry> }
+  | { readonly name: 'jobs'; readonly page: RowPage<JobRow> }
+  | {
+      readonly name: 'job';
+      readonly each: string | null;
+      /** `null` if there is no such job. `shards` is a summary, such as `0-3,7`. */
+      readonly workers:
+        | readonly (Omit<WorkerReport, 'shards'> & { readonly shards: string })[]
+        | null;
+      readonly page: RowPage<ShardReport>;
+    }
   | { readonly name: 'leases'; readonly page: RowPage<LeaseRow> }
   | { readonly name: 'lease'; readonly lease: LeaseRow | null; readonly page: RowPage<string> }
   | {

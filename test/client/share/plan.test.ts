@@ -1,11 +1,16 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { assignShards, handOver, parsePlan } from '../../../src/client/share/plan.ts';
+import {
+  assignShards as assign,
+  findOwnShards,
+  parsePlan,
+} from '../../../src/client/share/plan.ts';
 import { formatShards } from '../../../src/core/locks/index.ts';
 import { scale } from '../../support/scale.ts';
 
 const names = fc.uniqueArray(fc.constantFrom(...'abcdefg'), { minLength: 1 });
 const count = fc.integer({ min: 1, max: 40 });
+const assignShards = (total, ...rest) => assign([...Array(total).keys()], ...rest);
 const present = (some) => some.map((name) => ({ name, restartMs: 0, isAway: false }));
 const owners = (plan) =>
   new Map(plan.flatMap(({ name, shards }) => shards.map((id) => [id, name])));
@@ -56,7 +61,7 @@ it('repairs a plan with repeated and invalid shards', async () => {
     ),
   );
   for (const text of ['', '[]', '{"count":2,"workers":[7,{}]}', '{"count":3,"workers":3}'])
-    expect(parsePlan(2, text)).toEqual([]);
+    expect(parsePlan({ count: 2 }, text)).toEqual([]);
 });
 
 it('moves nothing while workers are away, and gives them nothing', async () => {
@@ -71,17 +76,33 @@ it('moves nothing while workers are away, and gives them nothing', async () => {
   );
 });
 
-it('hands a shard over in exchange for at most one other', async () => {
+it('gives new shards to the workers with the fewest, and moves no other', async () => {
   await check(
-    fc.property(count, names, fc.nat(), (total, some, n) => {
-      const workers = present([...some, 'z']);
-      const plan = assignShards(total, [], workers);
-      const [shard, owner] = [n % total, owners(plan).get(n % total)];
-      const others = new Set([...some, 'z'].filter((name) => name !== owner));
-      const next = assignShards(total, handOver(plan, shard, others), workers);
-      expectBalanced(next, total);
-      expect(owners(next).get(shard)).not.toBe(owner);
-      expect(moved(plan, next).length).toBeLessThanOrEqual(2);
+    fc.property(count, names, fc.uniqueArray(fc.nat(60)), (total, some, ids) => {
+      const plan = assignShards(total, [], present(some));
+      const next = assign(ids, plan, present(some), false);
+      expect(new Set(owners(next).keys())).toEqual(new Set(ids));
+      expect(moved(plan, next).filter(([id]) => id < total)).toEqual([]);
+      const fewest = Math.min(...next.map(({ shards }) => shards.length));
+      for (const { shards } of next.filter(({ shards }) => shards.some((id) => id >= total)))
+        expect(shards.length).toBeLessThanOrEqual(fewest + 1);
+    }),
+  );
+});
+
+it('gives each shard one worker, which refuses it only if all do', async () => {
+  const refusals = fc.array(fc.uniqueArray(fc.nat(5)), { minLength: 7, maxLength: 7 });
+  await check(
+    fc.property(count, names, refusals, (total, some, lists) => {
+      const plan = assignShards(total, [], present(some));
+      const workers = some.map((name, i) => ({ name, refused: lists[i] }));
+      const actual = some.map((name) => ({ name, shards: findOwnShards(plan, workers, name) }));
+      expect(actual.flatMap(({ shards }) => shards)).toHaveLength(total);
+      expect(owners(actual).size).toBe(total);
+      const refuses = (name, id) => lists[some.indexOf(name)].includes(id);
+      for (const [id, name] of owners(actual))
+        if (refuses(name, id)) expect(some.every((one) => refuses(one, id))).toBe(true);
+      for (const [id] of moved(plan, actual)) expect(refuses(owners(plan).get(id), id)).toBe(true);
     }),
   );
 });

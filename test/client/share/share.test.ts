@@ -1,60 +1,20 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { waitForAbort } from '../../../src/io/async/index.ts';
-import { collectWarnings } from '../warnings.ts';
-import { outcomeOf, World } from '../world.ts';
+import { outcomeOf } from '../world.ts';
+import {
+  advance,
+  layout,
+  resetWorld,
+  runs,
+  startFleet,
+  startWorker,
+  untilStopped,
+  warnings,
+  world,
+} from './rig.ts';
 
-let world: World;
-/** Every call of a task, in order. */
-let runs;
-let seed = 0;
-let warnings: string[];
-beforeEach(() => {
-  world = new World();
-  runs = [];
-  warnings = collectWarnings();
-});
+beforeEach(resetWorld);
 
-const untilStopped = (shard) => waitForAbort(shard.signal);
 const forever = () => new Promise(() => {});
-
-function startWorker(label, { count = 6, task = untilStopped, ...options } = {}) {
-  const [client, stop] = [world.client({}, ++seed), new AbortController()];
-  const record = async (shard) => {
-    const run = { label, shard, isOver: false };
-    runs.push(run);
-    try {
-      await task(shard, client);
-    } finally {
-      run.isOver = true;
-    }
-  };
-  const result = outcomeOf(
-    client.share('/job', count, record, { ...options, signal: stop.signal }),
-  );
-  return { client, result, stop: () => stop.abort() };
-}
-
-/** The labels of the workers that run each shard, such as `aabbcc`. */
-const layout = (count = 6) =>
-  Array.from({ length: count }, (_, id) =>
-    runs.filter(({ isOver, shard }) => !isOver && shard.id === id).map(({ label }) => label),
-  )
-    .map((labels) => labels.join('+') || '-')
-    .join('');
-
-async function advance(ms) {
-  for (let left = ms; left > 0; left -= 100) await world.clock.advance(Math.min(left, 100));
-}
-
-async function startFleet(optionsOf = () => ({})) {
-  const fleet = {};
-  for (const label of 'abc') {
-    fleet[label] = startWorker(label, optionsOf(label));
-    await advance(300);
-  }
-  expect(layout()).toBe('aacbbc');
-  return fleet;
-}
 
 it('moves only the shards of a worker that leaves, within 200 ms', async () => {
   const { b } = await startFleet();
@@ -184,6 +144,66 @@ it('restarts the task of a shard whose lock an operator deletes', async () => {
   expect([layout(2), runs.map(({ isOver }) => isOver)]).toEqual(['aa', [true, false, false]]);
 });
 
+it("counts a retired worker's wait from its absence, however often the other restarts", async () => {
+  const start = (name) => startWorker(name, { name, restartMs: 3000 });
+  let a = start('a');
+  await advance(300);
+  const b = start('b');
+  await advance(300);
+  b.stop();
+  const layouts = [];
+  for (let i = 0; i < 4; i++) {
+    await advance(600);
+    layouts.push(layout());
+    a.stop();
+    await advance(300);
+    a = start('a');
+  }
+  expect(layouts).toEqual(['aaa---', 'aaa---', 'aaa---', 'aaaaaa']);
+});
+
+it('uses one watch for any number of shards', async () => {
+  startWorker('a', { count: 40 });
+  await advance(1000);
+  expect([layout(40), [...world.nodes[0].sessions][0].watches]).toEqual(['a'.repeat(40), 1]);
+});
+
+it('takes no shards while its watch is refused, and says why', async () => {
+  startWorker('a');
+  await advance(300);
+  world.nodes[0].refuse = ({ kind }) => (kind === 'watch' ? 'ERR_OVERLOADED' : null);
+  const b = startWorker('b');
+  await advance(8000);
+  expect([layout(), runs.length, b.result.of()]).toEqual(['aaaaaa', 6, 'pending']);
+  expect(warnings).toContainEqual(expect.stringContaining('takes no shards, because the node'));
+  world.nodes[0].refuse = () => null;
+  await advance(3000);
+  expect(layout()).toBe('aaabbb');
+});
+
+it('starts its shards when the cluster grants leases only to locks', async () => {
+  world.nodes[0].refuse = ({ kind, window }) =>
+    kind === 'grant' && window === 0 ? 'ERR_OVERLOADED' : null;
+  startWorker('a', { count: 600 });
+  await advance(1000);
+  expect(layout(600)).toBe('a'.repeat(600));
+});
+
+it('names a stall of the process that costs the lease, but not an outage', async () => {
+  startWorker('a', { count: 1, lengthMs: 2000 });
+  await advance(300);
+  world.nodes[0].die();
+  await advance(3000);
+  world.nodes[0].mood = 'up';
+  await advance(4000);
+  expect([runs.length, warnings]).toEqual([2, []]);
+  await world.clock.stall(2500);
+  await advance(1000);
+  expect(warnings).toEqual([
+    expect.stringMatching(/stalled for up to \d{4} ms.* raise "lengthMs"/),
+  ]);
+});
+
 describe('close()', () => {
   it('keeps the shards until their tasks have saved and returned', async () => {
     const task = (shard) => untilStopped(shard).then(() => shard.save('last'));
@@ -214,37 +234,16 @@ describe('bad input', () => {
     [1, { name: '' }, 'The name is empty'],
     [1, { restartMs: 5 }, 'needs a "name"'],
     [1, { stopTimeoutMs: 0 }, 'stopTimeoutMs must be above 0'],
+    [{ each: '/tenants' }, {}, 'with one "*"'],
+    [{ each: '/tenants/**' }, {}, 'with one "*"'],
+    [{ each: '/*/*' }, {}, 'with one "*"'],
+    [{ each: 'tenants/*' }, {}, 'an absolute glob'],
+    [{ each: '/a b/*' }, {}, 'an absolute glob'],
+    [{ eahc: '/tenants/*' }, {}, 'did you mean "each"'],
+    [{}, {}, 'not undefined'],
+    [1, { convert: true }, 'convert option'],
     [1, { timeoutMs: 5 }, 'There is no option "timeoutMs"'],
   ])('rejects the count %j with %j', async (count, options, message) => {
     await expect(world.client().share('/job', count, forever, options)).rejects.toThrow(message);
-  });
-
-  it("refuses another count than the running workers', and keeps the checkpoints after a change", async () => {
-    const task = (shard) => shard.save('kept').then(() => untilStopped(shard));
-    const a = startWorker('a', { task });
-    await advance(300);
-    const refused = startWorker('b', { count: 4 });
-    await advance(300);
-    expect(refused.result.of()).toMatchObject({ code: 'ERR_BAD_ARGUMENT', effect: 'none' });
-    expect([refused.result.of().message, runs.length]).toEqual([
-      expect.stringMatching(/ 4 .* 6;/),
-      6,
-    ]);
-    a.stop();
-    await advance(300);
-    startWorker('c', { count: 4 });
-    await advance(300);
-    expect([layout(), runs.at(-1).shard.checkpoint.text()]).toEqual(['cccc--', 'kept']);
-    expect(world.cluster.textAt('/job/checkpoints/5')).toBe('kept');
-  });
-
-  it('admits one of two counts that start together', async () => {
-    const [a, b] = [startWorker('a'), startWorker('b', { count: 4 })];
-    await advance(500);
-    expect([layout(), a.result.of(), b.result.of().code]).toEqual([
-      'aaaaaa',
-      'pending',
-      'ERR_BAD_ARGUMENT',
-    ]);
   });
 });

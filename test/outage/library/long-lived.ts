@@ -180,7 +180,28 @@ export const longLivedRows: Record<string, LibraryRow> = {
     const isOwner = guard !== null && (await observer.transact({ compares: [guard] })).succeeded;
     checkNotQuiet(isOwner ? 'resumed' : 'quiet');
   },
-  'Shard.save': writing((_client, _path, shard) => shard.save('saved'), {
+  'Namespace.schedule': async ({ client, directory, sleep }, outage) => {
+    await client.nop();
+    const dues = [];
+    const task = ({ due }) => void dues.push(due.getTime());
+    const outcome = await outage.around(() => client.schedule(directory, '2000', task));
+    if (outcome.kind === 'error')
+      return checkEffect(outage.column, toldBy(outcome), dues.length > 0, describeOutcome(outcome));
+    const before = dues.length;
+    await sleep(5000);
+    checkNotQuiet(dues.length > before ? 'resumed' : 'quiet');
+  },
+  'Namespace.once': async ({ client, directory }, outage) => {
+    await client.nop();
+    let hasRun = false;
+    const work = () => {
+      hasRun = true;
+    };
+    const outcome = await outage.around(() => client.once(directory, work));
+    checkNotQuiet(outcome.kind === 'pending' ? 'quiet' : 'resumed');
+    checkEffect(outage.column, toldBy(outcome), hasRun, describeOutcome(outcome));
+  },
+  'NamedShard.save': writing((_client, _path, shard) => shard.save('saved'), {
     prepare: (client, path) =>
       new Promise((resolve, reject) => {
         const task = (shard) => {

@@ -129,7 +129,12 @@ export class SimulatedCluster extends Stage implements Cluster {
       }
     };
     const prng = this.world.createPrng(`client ${this.#clientCount++}`);
-    const deps = { dial: { connect }, clock: this.#clock, prng };
+    // An expression is a period in milliseconds.
+    const calendar = {
+      nowMs: () => this.world.nowMs,
+      parse: async (period) => (ms) => (Math.floor(ms / period) + 1) * period,
+    };
+    const deps = { calendar, dial: { connect }, clock: this.#clock, prng };
     const client = new Client(deps, { addresses, ...options });
     return { client, countHandles: () => handles.size };
   }

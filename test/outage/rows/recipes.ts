@@ -3,7 +3,6 @@ import { expect } from 'vitest';
 import { put, when } from '../../../src/client/index.ts';
 import { locateRecipe } from '../../recipes/run.ts';
 import { eventually } from '../../support/until.ts';
-import { lastingLeaseMs } from '../real-cluster.ts';
 import { checkEffect, checkRead } from '../rules.ts';
 import type { Outage } from '../table.ts';
 import { followRow, type Rows, type Tools, untilEnded, untilNotQuiet } from './kinds.ts';
@@ -51,20 +50,6 @@ export const recipeRows: Rows = {
     checkRead(outage.column, flags.getOutput().includes('off') ? 'missing' : 'found');
     await tools.cluster.use((client) => client.set('/flags/new-cart', '0'));
     await untilResumed(outage, flags, isOff);
-  },
-
-  cron: async (tools, outage) => {
-    const { cluster } = tools;
-    const holder = await cluster.use(async (client) => {
-      const { id: lease } = await client.grant(lastingLeaseMs, { keep: false });
-      return (await client.createNumbered('/locks/clean-up/', '', { lease })).path;
-    });
-    const isWaiting = async () => (await countFiles(tools, '/locks/clean-up/*')) > 1;
-    const cron = await startAround(outage, () => startRecipe(tools, 'cron'), isWaiting);
-    await cluster.use((client) => client.delete(holder));
-    const isDone = await untilResumed(outage, cron, () => cron.status === 0);
-    if (!isDone && outage.column.retains === 'all') throw new Error(cron.getErrors());
-    if (isDone) checkEffect(outage.column, 'done', (await countFiles(tools, '/done/clean-up')) > 0);
   },
 
   leader: async (tools, outage) => {

@@ -62,8 +62,8 @@ test('the check covers every package that the bundle of doozerd can load after t
     ...['@peculiar/asn1-schema', '@peculiar/asn1-x509'],
     ...['chrono-node/en', 'jsonc-parser', 'yaml'],
   ];
-  // The client's `config` loads this, and no node calls that.
-  const unused = ['smol-toml'];
+  // The client's `schedule` and `config` load these, and no node calls them.
+  const unused = ['croner', 'smol-toml'];
   const bundle = fs.readFileSync(join(top, 'dist/lib/doozerd-program.cjs'), 'utf8');
   const required = [...bundle.matchAll(/require\d*(?:\.resolve)?\("([^"]+)"\)/g)]
     .map(([, name]) => name)

@@ -9,7 +9,7 @@ const workerCount = 50;
 /** Longer than the interval between two renewals of the default lease. */
 const quietMs = 4000;
 
-export const shareCases = [64, 1024].map((count) => ({
+const countedCases = [64, 1024].map((count) => ({
   name: `share-${count}`,
   about: `${workerCount} workers divide ${count} shards; then one joins, and one stops`,
   systems: ['doozer'],
@@ -32,6 +32,62 @@ export const shareCases = [64, 1024].map((count) => ({
     };
   },
 }));
+
+const fileCount = 4000;
+
+const eachCase = {
+  name: 'share-each',
+  about: `three workers have a shard for each of ${fileCount} files; then further files are created`,
+  systems: ['doozer'],
+  metrics: [
+    { key: 'settleMs', unit: 'ms' },
+    { key: 'startMs', unit: 'ms', target: { most: 200 } },
+  ],
+  open: async (stage) => {
+    const cluster = await startCluster(stage);
+    const clients = await Promise.all(cluster.addresses.map((address) => connectTo(address)));
+    const [client] = clients;
+    for (let i = 0; i < fileCount; i += 100)
+      await Promise.all(
+        Array.from({ length: 100 }, (_, j) => client.set(`/bench/tenants/t${i + j}`, '')),
+      );
+    let rounds = 0;
+    return {
+      round: () => measureEach(clients, `/bench/each-${rounds++}`),
+      close: () => Promise.all(clients.map((one) => one.close())).then(() => cluster.end()),
+    };
+  },
+};
+
+export const shareCases = [...countedCases, eachCase];
+
+/** `startMs` is the slowest of ten. */
+async function measureEach(clients, path) {
+  const [client, stop, running] = [clients[0], new AbortController(), new Set()];
+  const task = async ({ name, signal }) => {
+    running.add(name);
+    await once(signal, 'abort');
+    running.delete(name);
+  };
+  let fromMs = performance.now();
+  const workers = clients.map((one) =>
+    one.share(path, { each: '/bench/tenants/*' }, task, { signal: stop.signal }),
+  );
+  await poll('the job to settle', () => running.size === fileCount, { everyMs: 2 });
+  const settleMs = performance.now() - fromMs;
+  await sleep(quietMs);
+  let startMs = 0;
+  for (let i = 0; i < 10; i++) {
+    fromMs = performance.now();
+    await client.set(`/bench/tenants/new${i}`, '');
+    await poll('the task to start', () => running.has(`new${i}`), { everyMs: 1 });
+    startMs = Math.max(startMs, performance.now() - fromMs);
+    await client.delete(`/bench/tenants/new${i}`);
+  }
+  stop.abort();
+  await Promise.all(workers);
+  return { settleMs, startMs };
+}
 
 async function measure(clients, path, count) {
   const workers = [];

@@ -122,8 +122,15 @@ export const recipes = [
     bug: "a shard's checkpoint is written without the guard of its lock",
     source: 'Kleppmann 2016',
     wanted: { shards: true },
-    file: 'src/client/share/run-shard.ts',
+    file: 'src/client/share/run-task.ts',
     edits: [['{ ...bounds, guard }', '{ ...bounds }']],
+  },
+  {
+    id: 'schedule-trusts-own-clock',
+    bug: "a schedule does not check a due time against the node's clock",
+    wanted: { shards: true },
+    file: 'src/client/schedule/schedule.ts',
+    edits: [['Math.min(localMs, nodeMs + nodeSlackMs)', 'localMs']],
   },
   {
     id: 'lock-next-is-first',

@@ -49,7 +49,7 @@ ${holdHelp}`)
 export function addLocksCommand(program: Command, act: Act): void {
   program
     .command('locks [name]')
-    .summary('list lock holders and waiters')
+    .summary('list lock holders, waiters and jobs')
     .description(`Prints one line for each holder and waiter, in queue order, for all locks below /lock or only for those at or below
 <name>. <name> is a path, a glob or a bare name, as in "doozer lock". Read-write locks and semaphores can have several
 holders. Elections are below /election, and the locks and elections of etcd clients below /etcd; "doozer locks /" reads
@@ -61,8 +61,15 @@ the whole tree. Plain locks named DIR/read and DIR/write cannot be told from a r
 
 If PROGRAM is incomplete, for example because a node does not respond in time, a warning on standard error says why.
 
-A job of the library's "share" is one line. A table of each worker's shards follows the list. With --json, the line has
-"shards": COUNT, "workers": [{"name": NAME, "shards": [ID]}] and "unowned": [ID].
+A job of the library's "share" is one line, also without workers. A table of each worker's shards follows the list, and
+one of the shards that need attention. If <name> is the job, that table has all shards. A shard is running, failing,
+moving (the next owner waits for its task to return), over the limit, or has no owner. With --json, the line has
+"job": "share", "shards": COUNT, "workers": [{"name": NAME, "shards": [ID]}], "unowned": [ID] and "details":
+[{"name", "state", "worker", "since", "saved", "failures", "error"}].
+
+The last table has the jobs of "schedule" and "once", with their last results and next times. A schedule is overdue if
+no process has taken its time. With --json, the line has "job": "schedule" or "once", "state", "schedule", "next" and
+"last": {"due", "ended", "worker", "error"}.
 
 To take a lock from a holder, delete its file: doozer rm PATH
 

@@ -5,9 +5,8 @@ import {
   truncateForMessage,
 } from '../../../base/index.ts';
 import type { WalkedFile } from '../../../client/index.ts';
-import { formatShards } from '../../../core/locks/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../../core/paths/index.ts';
-import { type FoundEntry, findLocks } from '../../../operations/locks/find-locks.ts';
+import { findLocks } from '../../../operations/locks/find-locks.ts';
 import { findPrograms } from '../../../operations/locks/lock-programs.ts';
 import { formatClient, writtenByField } from '../../../protocol/native/index.ts';
 import { status } from '../../kit/output/cli-error.ts';
@@ -15,26 +14,20 @@ import { bytesField } from '../../kit/output/output.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
 import type { Action } from '../subcommand.ts';
 import { resolveHoldDirectory } from './hold.ts';
+import { formatRuns, formatSharedJob, toJobJson } from './job-tables.ts';
 
 export const locks: Action = async ({ connect, isJson, printNotice, print, terminal }, [name]) => {
   const directory = name === undefined ? '/lock' : parseSelection(name);
   const client = await connect();
-  const entries = await findLocks(client, directory);
+  const nowMs = Date.now();
+  const { entries, jobs } = await findLocks(client, directory, nowMs);
   // Scripts parse the columns of a piped table.
   const programs = isJson || terminal.isOutputTty ? await findPrograms(client, entries) : null;
   const programByPath = programs?.programByPath;
   const rows = [['PATH', 'STATE', 'FOR', 'PROCESS', 'BY', ...(programByPath ? ['PROGRAM'] : [])]];
-  const jobTables: string[] = [];
-  for (const { file, isHeld, share } of entries) {
+  for (const { file, isHeld } of entries) {
     const program = programByPath?.get(file.path);
-    if (share !== undefined) {
-      const { count, path, unowned } = share;
-      const workers = share.workers.map(({ name, shards }) => ({ name, shards }));
-      if (isJson) await print('', { path, held: true, shards: count, workers, unowned });
-      const summary = `shards: ${count}, workers: ${workers.length}`;
-      rows.push([path, 'shared', '-', summary, '-', ...(programByPath ? ['-'] : [])]);
-      jobTables.push(formatShare(share));
-    } else if (isJson) {
+    if (isJson) {
       const value = bytesField('value', file.body);
       await print('', {
         path: file.path,
@@ -45,14 +38,24 @@ export const locks: Action = async ({ connect, isJson, printNotice, print, termi
       });
     } else rows.push([...toRow(file, isHeld), ...(programByPath ? [program ?? '-'] : [])]);
   }
-  if (entries.length === 0) {
-    const advice = directory === '/' ? '' : '; "doozer locks /" lists all locks and elections';
-    printNotice(`doozer: no locks are held below ${directory}${advice}`);
-    return status.not;
+  const shared = jobs.filter((job) => job.kind === 'share');
+  const runs = jobs.filter((job) => job.kind !== 'share');
+  for (const { path, shards, workers } of shared) {
+    const summary = `shards: ${shards.length}, workers: ${workers.length}`;
+    rows.push([path, 'shared', '-', summary, '-', ...(programByPath ? ['-'] : [])]);
   }
-  if (!isJson) await print([formatTable(rows), ...jobTables].join('\n'), null);
+  const tables = [
+    ...(rows.length > 1 ? [formatTable(rows)] : []),
+    ...shared.flatMap((job) => formatSharedJob(job, job.path === directory, nowMs)),
+    ...(runs.length > 0 ? [formatRuns(runs)] : []),
+  ];
+  if (isJson) for (const job of jobs) await print('', toJobJson(job));
+  else if (tables.length > 0) await print(tables.join('\n'), null);
   if (programs?.shortfall) printNotice(`doozer: warning: ${programs.shortfall}`);
-  return status.done;
+  if (entries.length > 0 || shared.some(({ workers }) => workers.length > 0)) return status.done;
+  const advice = directory === '/' ? '' : '; "doozer locks /" lists all locks and elections';
+  if (jobs.length === 0) printNotice(`doozer: no locks are held below ${directory}${advice}`);
+  return status.not;
 };
 
 /** Returns the path or glob that a name selects. @throws ERR_BAD_GLOB */
@@ -63,14 +66,6 @@ function parseSelection(name: string): string {
     'ERR_BAD_GLOB',
     `Invalid lock name ${JSON.stringify(truncateForMessage(name))}: give a name such as "deploy", a path or a glob; ${pathSyntaxHint}`,
   );
-}
-
-function formatShare({ path, unowned, workers }: NonNullable<FoundEntry['share']>): string {
-  return formatTable([
-    [`WORKER OF ${path}`, 'SHARDS'],
-    ...workers.map(({ name, shards }) => [sanitiseProgramName(name), formatShards(shards)]),
-    ['(no owner)', formatShards(unowned)],
-  ]);
 }
 
 function toRow({ body, by, path }: WalkedFile, isHeld: boolean): string[] {

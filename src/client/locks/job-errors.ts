@@ -1,4 +1,6 @@
-import { backoffMs, getErrorCode, type Prng } from '../../base/index.ts';
+// How `share`, `schedule` and `once` treat errors.
+import { backoffMs, errorMessage, getErrorCode, limits, type Prng } from '../../base/index.ts';
+import { maskSecrets } from '../../core/secrets/index.ts';
 import { isTemporary } from '../transport/reply-errors.ts';
 
 /** A full cluster must not end all workers of a job at once. */
@@ -12,3 +14,7 @@ export function retryDelayMs(failures: number, error: unknown, prng: Prng): numb
     : backoffMs(failures, 200, 30_000);
   return spanMs / 2 + prng.below(spanMs / 2);
 }
+
+/** Returns the text that a job stores. Whoever may read the job sees it. */
+export const describeFailure = (error: unknown): string =>
+  maskSecrets('', errorMessage(error), limits.jobErrorLengthMax).toWellFormed();

@@ -1,0 +1,58 @@
+// The records of a schedule and of a step that runs once. docs/guides/jobs.md describes them.
+import { isRecord, parseRecord } from '../../base/index.ts';
+
+/** Each is a file in the directory of the job's lock. */
+export const scheduleFileName = '.schedule';
+export const onceFileName = '.once';
+
+/** How an attempt ended. All times are Unix times in milliseconds. */
+export type RunResult = {
+  readonly worker: string;
+  readonly endedMs: number;
+  /** Masked. `null` if the work is done. */
+  readonly error: string | null;
+};
+
+export type ScheduleRecord = {
+  readonly expression: string;
+  readonly timeZone: string;
+  /** The start of the schedule by the faster of two clocks. No earlier time is made up for. */
+  readonly sinceMs: number;
+  /** Every due time up to this one has run, or was skipped. */
+  readonly throughMs: number;
+  /** The due time that has started, and is not done. */
+  readonly openMs: number | null;
+  /** How often it has started. */
+  readonly attempts: number;
+  readonly nextMs: number | null;
+  readonly last: (RunResult & { readonly dueMs: number }) | null;
+};
+
+const timeMsMax = 2 ** 47;
+
+const isTime = (value: unknown): value is number =>
+  Number.isInteger(value) && Number(value) >= 0 && Number(value) < timeMsMax;
+
+const isRunResult = (value: unknown): value is RunResult & Record<string, unknown> =>
+  isRecord(value) &&
+  typeof value['worker'] === 'string' &&
+  isTime(value['endedMs']) &&
+  (value['error'] === null || typeof value['error'] === 'string');
+
+/** Returns `null` for a damaged record. */
+export function parseOnceRecord(text: string): RunResult | null {
+  const record = parseRecord(text);
+  return isRunResult(record) ? record : null;
+}
+
+/** Returns `null` for a damaged record. */
+export function parseScheduleRecord(text: string): ScheduleRecord | null {
+  const record = parseRecord(text) ?? {};
+  const { attempts, expression, last, nextMs, openMs, sinceMs, throughMs, timeZone } = record;
+  const isValid =
+    [expression, timeZone].every((one) => typeof one === 'string') &&
+    [sinceMs, throughMs, attempts, openMs ?? 0, nextMs ?? 0].every(isTime) &&
+    ![openMs, nextMs].includes(undefined) &&
+    (last === null || (isRunResult(last) && isTime(last['dueMs'])));
+  return isValid ? (record as ScheduleRecord) : null;
+}

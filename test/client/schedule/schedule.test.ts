@@ -1,0 +1,219 @@
+import { beforeAll, beforeEach, expect, it } from 'vitest';
+import { calendar } from '../../../src/client/connect/calendar.ts';
+import { waitForAbort } from '../../../src/io/async/index.ts';
+import { collectWarnings } from '../warnings.ts';
+import { outcomeOf, World } from '../world.ts';
+
+const dayMs = 86_400_000;
+let world: World;
+/** Each attempt, as its label and its due time in seconds after the start. */
+let runs: string[];
+let warnings: string[];
+let nodeAheadMs: number;
+let seed = 0;
+// The fake clock does not wait for the import of the parser.
+beforeAll(async () => void (await calendar.parse('* * * * *', 'UTC')));
+beforeEach(() => {
+  [world, runs, warnings, nodeAheadMs] = [new World(), [], collectWarnings(), 0];
+  Object.defineProperty(world.cluster, 'authorship', {
+    get: () => ({
+      by: { name: '', address: 'here' },
+      wallSeconds: Math.floor(world.calendar(nodeAheadMs).nowMs() / 1000),
+    }),
+  });
+});
+
+function start(label, { cron = '*/10 * * * * *', task = () => {}, aheadMs = 0, ...options } = {}) {
+  const client = world.client({}, ++seed, { calendar: world.calendar(aheadMs) });
+  const stop = new AbortController();
+  const record = (run) => {
+    runs.push(`${label}${(run.due - world.originMs) / 1000}`);
+    return task(run, client);
+  };
+  const result = outcomeOf(
+    client.schedule('/job', cron, record, { ...options, signal: stop.signal }),
+  );
+  return { client, result, stop: () => stop.abort() };
+}
+
+async function advanceTo(seconds, stepMs = 500) {
+  while (world.clock.now() < seconds * 1000) await world.clock.advance(stepMs);
+  await world.settle();
+}
+
+const sleep = (ms) => new Promise((resolve) => world.clock.after(ms, resolve));
+const dues = () => runs.map((run) => Number(run.slice(1)));
+const readRecord = () => JSON.parse(world.cluster.textAt('/job/.schedule'));
+
+it('starts with the next time, and runs each in one process', async () => {
+  await advanceTo(3);
+  for (const label of 'abc') start(label);
+  await advanceTo(9);
+  expect([runs, readRecord().nextMs - world.originMs]).toEqual([[], 10_000]);
+  await advanceTo(32);
+  expect([dues(), warnings]).toEqual([[10, 20, 30], []]);
+  expect(readRecord()).toMatchObject({ nextMs: world.originMs + 40_000, last: { error: null } });
+});
+
+it('sends no write between two times', async () => {
+  start('a', { cron: '0 3 * * *' });
+  await advanceTo(1);
+  const { revision } = world.cluster;
+  await advanceTo(200, 2000);
+  expect(world.cluster.revision).toBe(revision);
+});
+
+it('lets no runs overlap, and continues with the latest time', async () => {
+  let running = 0;
+  const task = async () => {
+    if (++running > 1) throw new Error('overlap');
+    await sleep(runs.length === 1 ? 25_000 : 0);
+    running--;
+  };
+  for (const label of 'ab') start(label, { task });
+  await advanceTo(42);
+  expect([dues(), warnings]).toEqual([[10, 30, 40], []]);
+});
+
+it('repeats a failed run in another process, with one backoff for all', async () => {
+  const times = [];
+  const task = () => {
+    if (times.push(Math.floor(world.clock.now() / 1000)) <= 3) throw new Error('token=hunter2');
+  };
+  for (const label of 'abc') start(label, { task, cron: '10 * * * * *' });
+  await advanceTo(14, 100);
+  expect(readRecord()).toMatchObject({ attempts: 3, last: { error: 'token=(hidden)' } });
+  await advanceTo(30, 100);
+  expect([dues(), times]).toEqual([
+    [10, 10, 10, 10],
+    [10, 11, 13, 17],
+  ]);
+  expect([new Set(runs).size, warnings.length]).toEqual([3, 3]);
+});
+
+it('repeats a run that has lost its lock', async () => {
+  const task = ({ guard }) => (runs.length === 1 ? world.cluster.delete(guard.path) : 0);
+  start('a', { task });
+  await advanceTo(15);
+  expect(dues()).toEqual([10, 10]);
+});
+
+it.each([
+  ['returns on its signal', ({ signal }) => waitForAbort(signal), ['a10', 'b10']],
+  ['finishes without taking its signal', () => sleep(2000), ['a10']],
+])('after close(), a run that %s', async (_, task, expected) => {
+  const a = start('a', { task });
+  await advanceTo(11);
+  void a.client.close();
+  start('b');
+  await advanceTo(18);
+  expect([runs, a.result.of(), warnings]).toEqual([expected, undefined, []]);
+});
+
+it('records a run that ends during an outage, and does not repeat it', async () => {
+  start('a', { task: () => void (runs.length === 1 && world.nodes[0].die()), lengthMs: 30_000 });
+  await advanceTo(18);
+  world.nodes[0].mood = 'up';
+  await advanceTo(24);
+  expect([dues(), warnings]).toEqual([[10, 20], []]);
+});
+
+it.each([
+  ['latest', [600]],
+  ['all', [200, 400, 600]],
+  ['none', []],
+])('catches up on %s after a downtime', async (catchUp, expected) => {
+  const next = (ms) => world.originMs + (Math.floor((ms - world.originMs) / 200_000) + 1) * 200_000;
+  const startOne = () => {
+    const client = world.client({}, ++seed, {
+      calendar: { ...world.calendar(), parse: async () => next },
+    });
+    void client.schedule(
+      '/job',
+      'every 200 s',
+      ({ due }) => runs.push(`a${(due - world.originMs) / 1000}`),
+      { catchUp },
+    );
+    return client;
+  };
+  const first = startOne();
+  await advanceTo(1);
+  void first.close();
+  await advanceTo(700, 50_000);
+  startOne();
+  await advanceTo(702);
+  expect(dues()).toEqual(expected);
+});
+
+it.each([
+  ['a process', 3 * dayMs, 0],
+  ['the node', 0, 3 * dayMs],
+])('uses up no future run if the clock of %s is days ahead', async (_, aheadMs, nodeMs) => {
+  nodeAheadMs = nodeMs;
+  start('a', { aheadMs });
+  await advanceTo(2);
+  start('b');
+  await advanceTo(22);
+  expect([dues(), warnings]).toEqual([[10, 20], [expect.stringContaining('slower of two clocks')]]);
+});
+
+it('makes up for no earlier time if its creator is days behind', async () => {
+  start('a', { aheadMs: -3 * dayMs, catchUp: 'all' });
+  await advanceTo(2);
+  start('b', { catchUp: 'all' });
+  await advanceTo(22);
+  expect(dues().filter((due) => due > -3 * 86_400 + 10)).toEqual([10, 20]);
+});
+
+it('runs nothing twice while the expression changes', async () => {
+  const old = start('o');
+  await advanceTo(17);
+  start('n', { cron: '*/5 * * * * *' });
+  await advanceTo(32);
+  old.stop();
+  await advanceTo(41);
+  expect(dues()).toEqual([10, 20, 25, 30, 35, 40]);
+});
+
+it('makes up for the time that the former expression missed, and for none of the new', async () => {
+  const old = start('o', { cron: '10 * * * * *' });
+  await advanceTo(1);
+  old.stop();
+  await advanceTo(30);
+  start('n', { cron: '20 * * * * *' });
+  await advanceTo(81);
+  expect(runs).toEqual(['n10', 'n80']);
+});
+
+it('starts again with the next time if its record is damaged', async () => {
+  world.cluster.set('/job/.schedule', '{"throughMs":"yesterday"}');
+  start('a');
+  await advanceTo(11);
+  expect([runs, warnings]).toEqual([['a10'], [expect.stringContaining('was damaged')]]);
+});
+
+it('rejects without permission', async () => {
+  world.nodes[0].refuse = ({ kind }) => (kind === 'enqueue' ? 'ERR_ACCESS_DENIED' : null);
+  const { result } = start('a');
+  await advanceTo(1);
+  expect(result.of()).toMatchObject({ code: 'ERR_ACCESS_DENIED', effect: 'none' });
+});
+
+it.each([
+  [['0 3 * *', () => {}], 'Invalid cron expression'],
+  [['0 3 * * *', () => {}, { timeZone: 'Berlin' }], 'Unknown time zone'],
+  [['0 3 * * *', () => {}, { timezone: 'UTC' }], 'did you mean "timeZone"'],
+  [['0 3 * * *', () => {}, { catchUp: true }], '"latest", "all" or "none", not true'],
+  [['0 3 * * *'], 'task'],
+  [[() => {}], 'cron expression'],
+])('rejects %j before any request', async (args, message) => {
+  const error = await world
+    .client()
+    .schedule('/job', ...args)
+    .catch((thrown) => thrown);
+  expect([error.name, error.message, world.dialled]).toEqual([
+    'TypeError',
+    expect.stringContaining(message),
+    [],
+  ]);
+});
