@@ -29,9 +29,10 @@ const indexSizeMin = 32_768;
 /** A scan starts this long before the first omitted file expires. */
 const scanLeadMs = 30_000;
 const filesPerScanStep = 1024;
-/** Small entries, one at a time, hardly delay other writes. Once files are this late, several are in flight. */
-const filesPerEntryMax = 128;
-const lateMsMin = 10_000;
+/** Small entries, one at a time, hardly delay other writes. Once files are this late, several larger ones are in flight. */
+const filesPerEntryMax = 32;
+const lateMsMin = 22_000;
+const filesPerLateEntryMax = 128;
 const lateEntriesMax = 16;
 const retryMs = 1000;
 /** How far the log may lag behind the cluster time while the index has a file. */
@@ -88,9 +89,10 @@ export class FileExpiry {
       index.horizonMs = Number.POSITIVE_INFINITY;
       this.#scan(leadership, rootPath);
     }
-    const entriesMax = nowMs - index.earliestMs > lateMsMin ? lateEntriesMax : 1;
+    const isLate = nowMs - index.earliestMs > lateMsMin;
+    const entriesMax = isLate ? lateEntriesMax : 1;
     while (leadership.proposalsInFlight < entriesMax && nowMs >= leadership.retryAtMs) {
-      const paths = index.takeDue(nowMs, filesPerEntryMax);
+      const paths = index.takeDue(nowMs, isLate ? filesPerLateEntryMax : filesPerEntryMax);
       // Unlike a checkpoint, this is always backed up, so that a restore continues from its time.
       const isTimeDue = nowMs - leadership.lastProposalMs >= limits.expiryTimeIntervalMs;
       if (paths.length === 0 && !isTimeDue) break;
