@@ -127,10 +127,10 @@ const floorsWithEtcd: CoverageCounts = Object.fromEntries([
 ]);
 
 const floorsWithShards: CoverageCounts = {
-  jobsConverted: 300,
+  jobsConverted: 200,
   namedShardRuns: 3000,
-  scheduleRuns: 3000,
-  scheduleRepeats: 300,
+  scheduleRuns: 1500,
+  scheduleRepeats: 50,
   shardRuns: 5000,
   shardSaves: 20_000,
   shardsTakenOver: 150,

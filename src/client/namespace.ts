@@ -106,7 +106,7 @@ import { schedule } from './schedule/schedule.ts';
 import type { OnceOptions, Run, RunDeps, ScheduledRun, ScheduleOptions } from './schedule/types.ts';
 import { share } from './share/share.ts';
 import type { Job, NamedShard, ShardTask, ShareOptions } from './share/types.ts';
-import { watchForJob } from './share/view.ts';
+import { jobWatchTerms } from './share/view.ts';
 import type { Requests } from './transport/requests.ts';
 import { withTimeout } from './transport/with-timeout.ts';
 import type {
@@ -849,7 +849,11 @@ export class Namespace {
     };
     registerChangesSource(client, {
       walk: (...args) => this.#walk(...args),
-      watch: (glob, ...rest) => watchForJob(this.#watches, glob, ...rest),
+      watch: (glob, bounds, scopeId) =>
+        this.#watches.startGrouped(`Cannot watch ${glob}`, glob, bounds, {
+          ...jobWatchTerms,
+          scopeId,
+        }),
     });
     return share(this.#components, client, [path, shards, task, options as Job['options']]);
   }

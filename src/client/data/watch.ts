@@ -36,7 +36,7 @@ type WatchPlan = {
   readonly groupsByEntry: boolean;
   /** If true, the watch precedes others, and ends if the node has no capacity. The lock then reads its files. */
   readonly isForLock: boolean;
-  /** If set, a lock's watch outlasts this many refusals in a row, and then fails with ERR_OVERLOADED. */
+  /** If set, a lock's watch outlasts this many refusals in a row, and then fails with `WatchRefusedError`. */
   readonly refusalsMax?: number;
   /** If set, the watch fails with ERR_COMPACTED unless the client has this scope id. */
   readonly scopeId?: number | undefined;
@@ -51,6 +51,15 @@ type WatchPlan = {
   /** Called with every revision that was seen. */
   readonly onRevision: (revision: number) => void;
 };
+
+/** Unlike the node's refusal, it is not retried. */
+export class WatchRefusedError extends ClusterError {
+  constructor(refusal: ClusterError) {
+    const advice = 'end the watches that you no longer need, or watch many files with one glob';
+    const message = `This worker takes no shards, because the node refuses its watch (${refusal.message}); ${advice}`;
+    super('ERR_TOO_LARGE', message, { cause: refusal });
+  }
+}
 
 type WatchDeps = {
   readonly connections: ConnectionManager;
@@ -263,7 +272,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
       failure.code === 'ERR_OVERLOADED' &&
       ++this.#refusals > (refusalsMax ?? 0)
     )
-      this.#end(refusalsMax === undefined ? null : failure);
+      this.#end(refusalsMax === undefined ? null : new WatchRefusedError(failure));
     else this.#deps.queue.add(this);
   }
 

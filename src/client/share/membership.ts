@@ -91,23 +91,18 @@ export class Membership {
   async #startViews(): Promise<void> {
     const { each } = this.#job;
     const { signal } = this.#closed;
-    const keep = (following: Promise<void>): void =>
-      void following.then(
-        () => this.end(new ClusterError('ERR_STOPPED', 'The client is closed')),
-        this.end,
-      );
     if (each !== null) {
       const listed = new AbortController();
       forwardAbort(listed, this.signal);
-      keep(
-        this.shards.follow(each, signal, (names) => {
+      this.shards
+        .follow(each, signal, (names) => {
           listed.abort();
           this.onChange(names);
-        }),
-      );
+        })
+        .catch(this.end);
       await waitForAbort(listed.signal);
     }
-    keep(this.view.follow(signal, () => this.onChange([])));
+    this.view.follow(signal, () => this.onChange([])).catch(this.end);
     await this.view.reach(0, this.signal);
   }
 

@@ -2,6 +2,7 @@
 import { errorMessage, getErrorCode, rethrowAsPartial } from '../../base/index.ts';
 import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { ClientComponents } from '../components.ts';
+import { WatchRefusedError } from '../data/watch.ts';
 import { isCausedByClose } from '../locks/election.ts';
 import { isSurvivable, retryDelayMs } from '../locks/job-errors.ts';
 import type { QueueEntry } from '../locks/queue.ts';
@@ -15,7 +16,6 @@ import { Orphans } from './orphans.ts';
 import { Refusals } from './refusals.ts';
 import { runShard } from './run-shard.ts';
 import type { Job } from './types.ts';
-import { WatchRefusedError } from './view.ts';
 
 export async function share(
   components: ClientComponents,

@@ -1,48 +1,28 @@
 // One watch on the job's directory serves all of a worker's locks, however many shards it has.
-import { errorMessage, getErrorCode } from '../../base/index.ts';
 import { namedQueuePrefix, parseShareWorker, type ShareWorker } from '../../core/locks/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Event } from '../data/bodies.ts';
-import { type FollowedFile, followFiles, getFollowedRevision } from '../data/follow.ts';
-import type { Watches } from '../data/watch.ts';
+import { type KnownFile, streamChanges } from '../data/changes.ts';
 import type { WatchOptions } from '../types.ts';
 import { toSharePath, toWorkersDirectory } from './paths.ts';
 import type { Job } from './types.ts';
 
-/** They take several seconds, which outlasts the rush of watches after a failover. */
-const refusalsMax = 16;
+/**
+ * A job's watch precedes the program's own. It fails instead of waiting for capacity, or the worker would keep
+ * shards that it does not run. The refusals take several seconds, which outlasts the rush after a failover.
+ */
+export const jobWatchTerms = { isForLock: true, refusalsMax: 16 } as const;
+
 const shardEntry = new RegExp(`/(\\d+|${namedQueuePrefix}[^/]*)/\\d{16}$`);
-
-/** A worker that cannot follow its job must leave it, or it would keep shards that it does not run. */
-export class WatchRefusedError extends Error {}
-
-/** A watch that precedes the program's own, and fails instead of waiting for capacity. */
-export async function* watchForJob(
-  watches: Watches,
-  glob: string,
-  options: WatchOptions,
-  scopeId?: number,
-): AsyncGenerator<readonly Event[], undefined> {
-  try {
-    const terms = { isForLock: true, refusalsMax, scopeId };
-    yield* watches.startGrouped(`Cannot watch ${glob}`, glob, options, terms);
-  } catch (cause) {
-    if (getErrorCode(cause) !== 'ERR_OVERLOADED') throw cause;
-    throw new WatchRefusedError(
-      `This worker takes no shards, because the node refuses its watch (${errorMessage(cause)}); end the watches that you no longer need, or watch many files with one glob`,
-      { cause },
-    );
-  }
-}
 
 /** The entries of a job's workers and locks, and its plan. */
 export class JobView {
   readonly #job: Job;
   readonly #workersPrefix: string;
   readonly #workerByPath = new Map<string, ShareWorker>();
-  /** Each is checked after a change of its path. The empty path stands for all. */
+  /** Each is checked after the deletion of its path. The empty path stands for any change. */
   readonly #checksByPath = new Map<string, Set<() => void>>();
-  #files: ReadonlyMap<string, FollowedFile> = new Map();
+  readonly #files = new Map<string, KnownFile>();
   #revision = -1;
 
   constructor(job: Job) {
@@ -59,27 +39,47 @@ export class JobView {
     return this.#files.keys().some((path) => shardEntry.test(path));
   }
 
-  get(path: string): FollowedFile | undefined {
+  get(path: string): KnownFile | undefined {
     return this.#files.get(path);
   }
 
-  /** Calls `onFleetChange` after each change of the workers or the plan. Resolves when the client is closed. */
+  /** Calls `onFleetChange` after each change of the workers or the plan. */
   async follow(signal: AbortSignal, onFleetChange: () => void): Promise<void> {
     const { client } = this.#job;
     const glob = toSharePath(this.#job, '*/*');
-    for await (const files of followFiles(client, glob, { signal }, client.waitForOutageEnd)) {
-      this.#files = files;
-      this.#revision = getFollowedRevision(files);
-      const ofFleet = files.changes.filter(({ path }) => path.startsWith(this.#workersPrefix));
-      for (const { file, path } of ofFleet) {
-        const worker = file && /\d$/.test(path) ? parseShareWorker(file.text()) : null;
-        if (worker === null) this.#workerByPath.delete(path);
-        else this.#workerByPath.set(path, worker);
+    for await (const changes of streamChanges(client, glob, { signal }, client.waitForOutageEnd)) {
+      let hasFleetChanged = false;
+      for (const change of changes) {
+        this.#revision = change.revision ?? 0;
+        if (change.kind !== 'all') {
+          hasFleetChanged =
+            this.#apply(change.path, change.kind === 'set' ? change : null) || hasFleetChanged;
+          continue;
+        }
+        const paths = new Set(change.files.map(({ path }) => path));
+        for (const path of this.#files.keys()) if (!paths.has(path)) this.#apply(path, null);
+        for (const file of change.files) this.#apply(file.path, file);
+        hasFleetChanged = true;
       }
-      for (const { path } of [...files.changes, { path: '' }])
-        for (const check of this.#checksByPath.get(path) ?? []) check();
-      if (ofFleet.length > 0) onFleetChange();
+      this.#check('');
+      if (hasFleetChanged) onFleetChange();
     }
+  }
+
+  /** Returns true for a file of the workers or the plan. */
+  #apply(path: string, file: KnownFile | null): boolean {
+    if (file !== null) this.#files.set(path, file);
+    else if (this.#files.delete(path)) this.#check(path);
+    if (!path.startsWith(this.#workersPrefix)) return false;
+    const worker = file && /\d$/.test(path) ? parseShareWorker(file.text()) : null;
+    if (worker === null) this.#workerByPath.delete(path);
+    else this.#workerByPath.set(path, worker);
+    return true;
+  }
+
+  #check(path: string): void {
+    const checks = this.#checksByPath.get(path);
+    if (checks !== undefined) for (const check of checks) check();
   }
 
   /** Resolves when the view includes the write of `revision`. @throws The reason of the signal. */
