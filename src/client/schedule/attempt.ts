@@ -1,27 +1,40 @@
 // What `once` and `schedule` have in common: one attempt at the work, and its record.
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import type { RunResult } from '../../core/locks/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import { isCancellation } from '../locks/election.ts';
 import { describeFailure, isSurvivable, retryDelayMs } from '../locks/job-errors.ts';
 import { type Lock, QueueEntry } from '../locks/queue.ts';
+import { measureLastStall } from '../locks/stall.ts';
 import { isTemporary } from '../transport/reply-errors.ts';
+import { warnEachTime } from '../warnings.ts';
 import type { Run, RunDeps } from './types.ts';
 
 export type Outcome =
   { readonly kind: 'done' | 'stopped' } | { readonly kind: 'failed'; readonly error: unknown };
 
+/** One call of `once` or `schedule`. */
+export type Caller = {
+  readonly deps: RunDeps;
+  readonly path: string;
+  readonly cancel: AbortSignal | undefined;
+  /** It grows if the work blocks the process for longer, or that work would be repeated for ever. */
+  lengthMs: number;
+};
+
 export async function attempt(
+  caller: Caller,
   lock: Lock,
-  cancel: AbortSignal | undefined,
   work: (run: Run) => unknown,
 ): Promise<Outcome> {
+  const { cancel, deps, lengthMs, path } = caller;
   const stop = new AbortController();
   for (const cause of [lock.lost, cancel]) if (cause) forwardAbort(stop, cause);
   if (stop.signal.aborted) return { kind: 'stopped' };
+  const stall = measureLastStall(deps.clock, lengthMs, stop.signal);
   let hasSignal = false;
   try {
-    await work({
+    const result = await work({
       guard: lock.guard,
       token: lock.token,
       get signal() {
@@ -29,6 +42,8 @@ export async function attempt(
         return stop.signal;
       },
     });
+    if (/Generator\]$/.test(Object.prototype.toString.call(result)))
+      throw new TypeError('The function is a generator, so its body has not run; remove its "*"');
     // A function that has the signal may have returned because of it.
     return { kind: hasSignal && stop.signal.aborted ? 'stopped' : 'done' };
   } catch (error) {
@@ -38,6 +53,13 @@ export async function attempt(
       : { kind: 'failed', error };
   } finally {
     stop.abort();
+    const stallMs = await stall;
+    if (stallMs > 0 && QueueEntry.wasLost(lock as QueueEntry)) {
+      caller.lengthMs = Math.min(3 * stallMs, limits.leaseLengthMsMax);
+      warnEachTime(
+        `The job "${path}" stalled the process for up to ${stallMs} ms, so its lease of ${lengthMs} ms ended, and its next attempt gets one of ${caller.lengthMs} ms; keep it from blocking the event loop, or raise "lengthMs"`,
+      );
+    }
   }
 }
 

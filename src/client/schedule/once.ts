@@ -25,6 +25,7 @@ export async function once(
   checkFunction(work, 'work');
   checkLeaseLength(lengthMs, 'lengthMs');
   const recordPath = childPath(path, onceFileName);
+  const caller = { cancel, deps, lengthMs, path };
   const stop = new AbortController();
   const { signal } = stop;
   for (const cause of [cancel, drainSignal]) if (cause) forwardAbort(stop, cause);
@@ -45,7 +46,7 @@ export async function once(
 
   async function runLocked(lock: Lock): Promise<boolean> {
     if (await isDone()) return true;
-    last.outcome = await attempt(lock, cancel, work);
+    last.outcome = await attempt(caller, lock, work);
     await writeRecord(deps, lock, recordPath, toResult(deps, last.outcome));
     last.isRecorded = last.outcome.kind === 'done';
     return last.isRecorded;
@@ -56,7 +57,8 @@ export async function once(
       let failure: unknown;
       try {
         if (await isDone()) return;
-        if (await client.withLock(path, runLocked, { body, lengthMs, signal })) return;
+        if (await client.withLock(path, runLocked, { body, lengthMs: caller.lengthMs, signal }))
+          return;
       } catch (error) {
         failure = error;
       }

@@ -16,7 +16,7 @@ import { defaultLengthMs, type Lock } from '../locks/queue.ts';
 import { childPath } from '../locks/queue-search.ts';
 import { isTemporary } from '../transport/reply-errors.ts';
 import { warn, warnEachTime } from '../warnings.ts';
-import { attempt, toResult, writeRecord } from './attempt.ts';
+import { attempt, type Caller, toResult, writeRecord } from './attempt.ts';
 import { catchUpModes, findDue, type NextTime } from './due.ts';
 import type { RunDeps, ScheduledRun, ScheduleOptions } from './types.ts';
 
@@ -24,22 +24,24 @@ import type { RunDeps, ScheduledRun, ScheduleOptions } from './types.ts';
 const nodeSlackMs = 2000;
 /** A sleeping process notices a change of its clock after this long. */
 const clockCheckMs = 60_000;
+/** How long after a due time a process usually has the lock. */
+const wakeMsMax = 5000;
 const repeatMsMin = 1000;
 const repeatMsMax = 60_000;
 
-type Schedule = Required<Pick<ScheduleOptions, 'catchUp' | 'timeZone'>> & {
-  readonly deps: RunDeps;
-  readonly path: string;
-  readonly expression: string;
-  readonly next: NextTime;
-  readonly task: (run: ScheduledRun) => unknown;
-  readonly cancel: AbortSignal | undefined;
-  readonly stopped: AbortSignal;
-  readonly report: (error: unknown) => void;
-  /** On the monotonic clock. */
-  readonly startedAtMs: number;
-  hasRun: boolean;
-};
+type Schedule = Caller &
+  Required<Pick<ScheduleOptions, 'catchUp' | 'timeZone'>> & {
+    readonly expression: string;
+    readonly next: NextTime;
+    readonly task: (run: ScheduledRun) => unknown;
+    readonly stopped: AbortSignal;
+    readonly report: (error: unknown) => void;
+    /** On the monotonic clock. */
+    readonly startedAtMs: number;
+    hasRun: boolean;
+    /** The time of this process's previous turn. */
+    turnMs: number | null;
+  };
 
 /** When to take the lock again: once `waitMs` have passed, and the local clock shows `atMs`. */
 type Wake = { readonly waitMs: number; readonly atMs: number };
@@ -72,14 +74,25 @@ export async function schedule(
   const { signal } = stop;
   for (const cause of [options.signal, drainSignal]) if (cause) forwardAbort(stop, cause);
   const parts = { deps, path, expression, timeZone, catchUp, next, task, report, startedAtMs };
-  const job: Schedule = { ...parts, cancel: options.signal, stopped: signal, hasRun: false };
+  const job: Schedule = {
+    ...parts,
+    cancel: options.signal,
+    lengthMs,
+    stopped: signal,
+    hasRun: false,
+    turnMs: null,
+  };
 
   try {
     for (let failures = 0, hasStarted = false; !signal.aborted;) {
       const queuedAtMs = clock.now();
       try {
         const turn = (lock: Lock): Promise<Wake> => takeTurn(job, lock, queuedAtMs);
-        const { atMs, waitMs } = await client.withLock(path, turn, { body, lengthMs, signal });
+        const { atMs, waitMs } = await client.withLock(path, turn, {
+          body,
+          lengthMs: job.lengthMs,
+          signal,
+        });
         [failures, hasStarted] = [0, true];
         if (waitMs > 0) await pause(clock, Math.min(waitMs, clockCheckMs), signal);
         while (!signal.aborted && calendar.nowMs() < atMs)
@@ -123,7 +136,9 @@ async function takeTurn(job: Schedule, lock: Lock, queuedAtMs: number): Promise<
   if (file !== null && stored === null)
     job.report(new Error(`"${recordPath}" was damaged, so the schedule starts with its next time`));
   const own = { expression, timeZone };
-  const throughMs = file === null ? startMs : nowMs;
+  // A record that was deleted or damaged may have had runs since this process started.
+  const throughMs = job.turnMs === null ? startMs : Math.max(job.turnMs, nowMs - wakeMsMax);
+  job.turnMs = nowMs;
   const sinceMs = isClockWrong ? Math.floor(Math.max(localMs, nodeMs)) : throughMs;
   const blank = { sinceMs, throughMs, openMs: null, attempts: 0, nextMs: null, last: null };
   let record: ScheduleRecord = stored ?? { ...own, ...blank };
@@ -164,7 +179,7 @@ async function run(
   lock: Lock,
   record: ScheduleRecord & { readonly openMs: number },
 ): Promise<Wake> {
-  const { cancel, deps, next, path, stopped } = job;
+  const { deps, next, path, stopped } = job;
   const { attempts, openMs: dueMs } = record;
   // Under the lock, so that the delay holds for all processes together.
   if (attempts > 0)
@@ -176,7 +191,7 @@ async function run(
   job.hasRun = true;
   // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
   const due = new Date(dueMs);
-  const outcome = await attempt(lock, cancel, (given) => job.task(Object.assign(given, { due })));
+  const outcome = await attempt(job, lock, (given) => job.task(Object.assign(given, { due })));
   const last = { ...toResult(deps, outcome), dueMs };
   const done = outcome.kind === 'done' && { throughMs: dueMs, openMs: null, attempts: 0 };
   try {

@@ -47,8 +47,10 @@ export async function runTask(
   };
   const after = (ms: number, action: () => void): Promise<void> =>
     pause(clock, ms, ended.signal).then(() => (ended.signal.aborted ? undefined : action()));
-  const limitStop = (ms: number) =>
-    void after(ms, () => giveUp(`has not returned ${ms} ms after its signal`));
+  const limitStop = (ms: number, isHeldUpByOutage = (): boolean => false): void =>
+    void after(ms, () =>
+      isHeldUpByOutage() ? ended.abort() : giveUp(`has not returned ${ms} ms after its signal`),
+    );
 
   let progressTimer: Timer | undefined;
   let pendingSaves = 0;
@@ -95,7 +97,9 @@ export async function runTask(
     void after(patienceMs, () => job.report(new Error(text), name));
   });
   // A task without a lock protects nothing, and must not keep this worker out of the job.
-  onAbort(lock.lost, () => void (QueueEntry.wasLost(lock) && limitStop(options.lengthMs)));
+  onAbort(lock.lost, () => {
+    if (QueueEntry.wasLost(lock)) limitStop(options.lengthMs, () => pendingSaves > 0);
+  });
   restartTimeout();
   // With a timeout, the task reports its progress itself.
   if (options.progressTimeoutMs === undefined) void after(options.lengthMs, progress);

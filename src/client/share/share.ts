@@ -6,6 +6,7 @@ import { WatchRefusedError } from '../data/watch.ts';
 import { isCausedByClose } from '../locks/election.ts';
 import { isSurvivable, retryDelayMs } from '../locks/job-errors.ts';
 import type { QueueEntry } from '../locks/queue.ts';
+import { measureLastStall } from '../locks/stall.ts';
 import { isTemporary } from '../transport/reply-errors.ts';
 import { warnEachTime } from '../warnings.ts';
 import { checkShareArguments } from './arguments.ts';
@@ -160,19 +161,12 @@ async function work(job: Job, member: Membership, place: Place): Promise<void> {
   signal.throwIfAborted();
 }
 
-/** Reports a stall of the process that has cost the worker its lease. Otherwise the loss would pass for an outage. */
+/** Reports a stall of the process that has cost the worker its lease. */
 async function watchForStall(job: Job, signal: AbortSignal): Promise<void> {
   const { clock, options, stopped } = job;
   const { lengthMs } = options;
-  const intervalMs = lengthMs / 4;
-  let [stallMs, earlierStallMs] = [0, 0];
-  while (!signal.aborted) {
-    const startMs = clock.now();
-    await pause(clock, intervalMs, signal);
-    [stallMs, earlierStallMs] = [clock.now() - startMs, stallMs];
-  }
-  const longestMs = Math.round(Math.max(stallMs, earlierStallMs));
-  if (stopped.aborted || longestMs < lengthMs / 2 || !isTemporary(signal.reason)) return;
+  const longestMs = await measureLastStall(clock, lengthMs, signal);
+  if (stopped.aborted || longestMs === 0 || !isTemporary(signal.reason)) return;
   const text = `The process stalled for up to ${longestMs} ms, so its lease of ${lengthMs} ms ended, and the work since each shard's last save is repeated; keep tasks from blocking the event loop, or raise "lengthMs"`;
   job.report(new Error(text, { cause: signal.reason }), null);
 }

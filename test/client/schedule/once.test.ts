@@ -1,5 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { waitForAbort } from '../../../src/io/async/index.ts';
+import { collectWarnings } from '../warnings.ts';
 import { outcomeOf, World } from '../world.ts';
 
 let world: World;
@@ -63,6 +64,27 @@ it('reports no success for work that returned on its signal', async () => {
   await advance(400);
   expect([runs, b.result.of()]).toEqual([['a', 'b'], undefined]);
   expect(a.result.of()).toMatchObject({ code: 'ERR_CANCELLED', effect: 'unknown' });
+});
+
+it('repeats work that blocks the process beyond its lease with a longer one, and says so', async () => {
+  const warnings = collectWarnings();
+  const block = ({ guard }) => {
+    world.clock.jump(3500);
+    if (world.of('enqueue').at(-1).lengthMs < 3500) world.cluster.delete(guard.path);
+  };
+  const { result } = call('a', block, { lengthMs: 2000 });
+  await advance(8000);
+  expect([runs, result.of(), warnings]).toEqual([
+    ['a', 'a'],
+    undefined,
+    [expect.stringMatching(/stalled .* 3500 ms.* "lengthMs"/)],
+  ]);
+});
+
+it('does not take a generator for work that is done', async () => {
+  const { result } = call('a', async function* () {});
+  await advance(400);
+  expect(result.of().message).toContain('is a generator');
 });
 
 it('refuses to guess from a damaged record', async () => {

@@ -192,6 +192,14 @@ it('starts again with the next time if its record is damaged', async () => {
   expect([runs, warnings]).toEqual([['a10'], [expect.stringContaining('was damaged')]]);
 });
 
+it('repeats no time after its record is deleted', async () => {
+  start('a', { catchUp: 'all' });
+  await advanceTo(22);
+  world.cluster.delete('/job/.schedule');
+  await advanceTo(42);
+  expect(dues()).toEqual([10, 20, 30, 40]);
+});
+
 it('rejects without permission', async () => {
   world.nodes[0].refuse = ({ kind }) => (kind === 'enqueue' ? 'ERR_ACCESS_DENIED' : null);
   const { result } = start('a');

@@ -189,6 +189,18 @@ it('starts its shards when the cluster grants leases only to locks', async () =>
   expect(layout(600)).toBe('a'.repeat(600));
 });
 
+it('does not blame a task whose save waits for the end of an outage', async () => {
+  const task = async ({ save, signal }) => {
+    while (!signal.aborted)
+      await save('').then(() => new Promise((end) => world.clock.after(50, end)));
+  };
+  startWorker('a', { count: 1, lengthMs: 1000, task });
+  await advance(300);
+  world.nodes[0].die();
+  await advance(7000);
+  expect([layout(1), warnings]).toEqual(['-', []]);
+});
+
 it('names a stall of the process that costs the lease, but not an outage', async () => {
   startWorker('a', { count: 1, lengthMs: 2000 });
   await advance(300);
