@@ -115,10 +115,15 @@ const withoutLibraryAdvice = (message: string): string =>
   message.split(noSecretAdvicePrefix, 1).join('');
 
 /**
- * The path errors, which are printed to a pipe as `NAME: detail`. Other errors are printed as the
+ * The errors that are printed to a pipe as `NAME: detail`. Other errors are printed as the
  * name alone, because scripts may compare the whole line.
  */
-const explainedNames: ReadonlySet<LegacyErrorName> = new Set(['BAD_PATH', 'ISDIR', 'NOTDIR']);
+const explainedNames: ReadonlySet<LegacyErrorName> = new Set([
+  'BAD_PATH',
+  'ISDIR',
+  'NOTDIR',
+  'UNKNOWN_VERB',
+]);
 
 function formatForPipe(error: ClusterError): string {
   const name = legacyErrorNames[error.code];
