@@ -16,6 +16,8 @@ const concurrentStatsMax = 64;
 type DirectoryEntry = { readonly name: string; readonly path: string; readonly stat: FileStat };
 type TreeAtRevision = { readonly client: Client; readonly revision: number };
 
+type ReadEntries = (directory: string) => Iterator<DirectoryEntry> | AsyncIterator<DirectoryEntry>;
+
 type LsOptions = { readonly long?: boolean };
 
 export const ls: Action<LsOptions> = (context, [path = '/']) =>
@@ -36,8 +38,13 @@ export const tree: Action<TreeOptions> = (context, [path = '/']) =>
     const { options, isJson } = context;
     yield isJson ? formatJson(top) : `${top.path}\n`;
     let files = top.stat.kind === 'file' ? 1 : 0;
+    // A walk needs no request for each directory, but cannot stop at a depth.
+    const read: ReadEntries =
+      options.depth === undefined && top.stat.kind === 'directory'
+        ? await readWholeTree(snapshot, top.path)
+        : (directory) => readDirectory(snapshot, directory);
     const depth = options.depth ?? Number.POSITIVE_INFINITY;
-    for await (const [branch, entry] of walkBranches(snapshot, top, '', depth)) {
+    for await (const [branch, entry] of walkBranches(read, top, depth)) {
       if (entry.stat.kind === 'file') files++;
       yield isJson ? formatJson(entry) : `${branch}${formatName(entry)}\n`;
     }
@@ -79,20 +86,65 @@ async function* readDirectory(
   yield* await flush();
 }
 
-/** Yields the entries below `parent`, each with the lines that are drawn before its name. */
+/** Reads the metadata of every file below `top`, and derives the directories from their paths. */
+async function readWholeTree(
+  { client, revision }: TreeAtRevision,
+  top: string,
+): Promise<ReadEntries> {
+  type Directory = {
+    readonly stat: { kind: 'directory'; count: number };
+    readonly entries: DirectoryEntry[];
+  };
+  const createDirectory = (): Directory => ({ stat: { kind: 'directory', count: 0 }, entries: [] });
+  const directoryByPath = new Map([[top, createDirectory()]]);
+  const add = (path: string, stat: FileStat): void => {
+    const slash = path.lastIndexOf('/');
+    const parentPath = path.slice(0, slash) || '/';
+    let parent = directoryByPath.get(parentPath);
+    if (parent === undefined) {
+      parent = createDirectory();
+      directoryByPath.set(parentPath, parent);
+      add(parentPath, parent.stat);
+    }
+    parent.stat.count = parent.entries.push({ name: path.slice(slash + 1), path, stat });
+  };
+  for await (const file of client.walk(`${directoryPrefix(top)}**`, { revision })) {
+    const { body, by = null, created, lease, leftMs } = file;
+    const stat = {
+      kind: 'file',
+      revision: file.revision,
+      size: body.length,
+      created,
+      lease,
+      by,
+    } as const;
+    add(file.path, leftMs === undefined ? stat : { ...stat, leftMs });
+  }
+  return (directory) => (directoryByPath.get(directory)?.entries ?? []).values();
+}
+
+/** Yields the entries below `top`, each with the lines that are drawn before its name. */
 async function* walkBranches(
-  snapshot: TreeAtRevision,
-  parent: DirectoryEntry,
-  indent: string,
+  read: ReadEntries,
+  top: DirectoryEntry,
   depth: number,
 ): AsyncGenerator<readonly [string, DirectoryEntry]> {
-  if (parent.stat.kind === 'file' || depth === 0) return;
-  const entries = readDirectory(snapshot, parent.path);
-  for (let next = await entries.next(); next.done !== true;) {
-    const entry = next.value;
-    next = await entries.next();
-    yield [`${indent}${next.done ? '└── ' : '├── '}`, entry];
-    yield* walkBranches(snapshot, entry, `${indent}${next.done ? '    ' : '│   '}`, depth - 1);
+  const open = async ({ path }: DirectoryEntry, indent: string) => {
+    const entries = read(path);
+    return { entries, indent, next: await entries.next() };
+  };
+  const levels = top.stat.kind === 'file' || depth === 0 ? [] : [await open(top, '')];
+  for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
+    if (level.next.done === true) {
+      levels.pop();
+      continue;
+    }
+    const entry = level.next.value;
+    level.next = await level.entries.next();
+    const isLast = level.next.done === true;
+    yield [`${level.indent}${isLast ? '└── ' : '├── '}`, entry];
+    if (entry.stat.kind === 'directory' && levels.length < depth)
+      levels.push(await open(entry, `${level.indent}${isLast ? '    ' : '│   '}`));
   }
 }
 
