@@ -43,7 +43,7 @@ export async function bundlePrograms() {
     ...['doozer', 'doozer-quick'].map((name) =>
       bundleProgram(name, { 'process.env.WS_NO_BUFFER_UTIL': 'true' }),
     ),
-    bundleProgram('doozerd', {}),
+    ...['doozerd', 'copier'].map((name) => bundleProgram(name, {})),
   ]);
   const files = programs.flatMap(({ outputFiles }) => outputFiles);
   return {

@@ -1,5 +1,5 @@
 import { isatty } from 'node:tty';
-import { AssertionError, ClusterError, limits, suggestName } from '../../base/index.ts';
+import { limits, suggestName } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import type { RunNode } from '../doozer-etcd/main.ts';
 import { MessageLog } from '../doozer-etcd/message-log.ts';
@@ -13,7 +13,6 @@ import {
 } from '../kit/arguments/command-line.ts';
 import { formatHelp } from '../kit/arguments/help.ts';
 import { CliError } from '../kit/output/cli-error.ts';
-import { oneLine } from '../kit/output/errors.ts';
 import { withEscapedOutput } from '../kit/output/escaping.ts';
 import { ignoreDebugSignal } from '../kit/process/debug-signal.ts';
 import { hideSecrets, nameProcess, setCommandLine } from '../kit/process/process-name.ts';
@@ -31,6 +30,7 @@ import { daemonOptions } from '../node-settings/options.ts';
 import { formatSettings } from '../node-settings/print-config.ts';
 import { badUsageError } from '../node-settings/setting.ts';
 import { commandUsageError, type DoozerdAction } from './command.ts';
+import { formatFatalError } from './fatal-error.ts';
 import { createDoozerdProgram, doozerdDialect } from './program.ts';
 
 /** bin/doozer-etcd.js passes this first, so that both programs share a bundle and its code cache. */
@@ -42,7 +42,7 @@ const etcdCommand = 'as-etcd';
  */
 export async function runDoozerd(argv: readonly string[], onStarted = () => {}): Promise<void> {
   ignoreDebugSignal();
-  const isEtcdNode = argv[0] === etcdCommand && argv[1] !== 'copier';
+  const isEtcdNode = argv[0] === etcdCommand;
   // This must come first, because setting the title also renames the process.
   if (isEtcdNode) setCommandLine('etcd');
   else hideSecrets();
@@ -78,7 +78,7 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
 
 /** Sets V8's flags for the commands that handle as much data as a node. */
 async function prepareHeap(command: string, beforeChange: () => void): Promise<void> {
-  if (!['check', 'read', 'new-epoch', 'restore', 'copier'].includes(command)) return;
+  if (!['check', 'read', 'new-epoch', 'restore'].includes(command)) return;
   const daemon = await import('../../server/daemon/index.ts');
   daemon.fitHeapToHiddenLimit(beforeChange);
   // A restore passes as many values through the process as a busy node does.
@@ -98,12 +98,6 @@ export async function doozerd(
   const terminal = withEscapedOutput(raw);
   const printFatal = isEtcd ? etcdMessages.fatal : terminal.printError;
   try {
-    // `doozerd copier` is an internal command: a node starts it to write the backup.
-    if (argv[isEtcd ? 1 : 0] === 'copier') {
-      const { runCopier } = await import('../../server/daemon/index.ts');
-      runCopier();
-      return 0;
-    }
     if (isEtcd) {
       const { doozerEtcd } = await import('../doozer-etcd/main.ts');
       await doozerEtcd(argv.slice(1), terminal, run, etcdMessages);
@@ -263,27 +257,4 @@ class DaemonSignals {
       process.exit(1);
     });
   }
-}
-
-const portOwnerCommand =
-  process.platform === 'linux'
-    ? 'ss -ltnp'
-    : process.platform === 'win32'
-      ? 'netstat -ano'
-      : 'lsof -nP -iTCP -sTCP:LISTEN';
-
-/** Formats a fatal error, with its stack trace if the error is unexpected. */
-function formatFatalError(error: unknown): string {
-  if (error instanceof AssertionError)
-    return oneLine(`doozerd: assertion failed: ${error.message}`);
-  if (!(error instanceof Error)) return oneLine(`doozerd: ${String(error)}`);
-  if (error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE')
-    return oneLine(
-      `doozerd: ${error.message}; "${portOwnerCommand}" shows which process is using it`,
-    );
-  // System call errors are expected, for example for a busy port, a missing directory or a denied
-  // permission.
-  if (error instanceof ClusterError || 'syscall' in error)
-    return oneLine(`doozerd: ${error.message}`);
-  return `doozerd: ${error.stack ?? error.message}`;
 }

@@ -46,12 +46,12 @@ export function findCacheDirectory(env: NodeJS.ProcessEnv): string | null {
 export class CodeCache {
   readonly #directory: string;
   readonly #programPath: string;
-  readonly #source: Buffer;
+  readonly #sourceChecksum: number;
 
   constructor(directory: string, programPath: string, source: Buffer) {
     this.#directory = directory;
     this.#programPath = programPath;
-    this.#source = source;
+    this.#sourceChecksum = crc32(source);
   }
 
   /** Returns `null` unless the file is private, intact, and made for this source and this Node. */
@@ -93,7 +93,7 @@ export class CodeCache {
     const name = crc32(setup).toString(16).padStart(8, '0');
     // Two builds of one Node version can have incompatible data that V8 would accept.
     const { size, mtimeMs } = statSync(execPath);
-    const key = [name, crc32(this.#source), version, arch, size, mtimeMs].join(' ');
+    const key = [name, this.#sourceChecksum, version, arch, size, mtimeMs].join(' ');
     return { name: `${name}.v8-code`, key };
   }
 }

@@ -3,5 +3,4 @@
 export { runDoozerd as run } from '../doozerd/main.ts';
 
 export const nameCommand = ([first]: readonly string[]): string =>
-  ['copier', 'as-etcd', 'check', 'read', 'new-epoch', 'restore'].find((name) => name === first) ??
-  'node';
+  ['as-etcd', 'check', 'read', 'new-epoch', 'restore'].find((name) => name === first) ?? 'node';

@@ -28,6 +28,11 @@ function isQuick([word = '', ...rest]: readonly string[]): boolean {
   return /^(?:-a=|--address=|--json$)/.test(word) ? isQuick(rest) : quickCommands.includes(word);
 }
 
+function selectBundle(name: string, argv: readonly string[]): string {
+  if (name === 'doozer') return isQuick(argv) ? 'doozer-quick' : name;
+  return argv[argv[0] === 'as-etcd' ? 1 : 0] === 'copier' ? 'copier' : name;
+}
+
 /** Runs a bundle `dist/lib/NAME-program.cjs`. */
 export function launch(name: 'doozer' | 'doozerd', argv: readonly string[]): void {
   const oldNode = describeOldNode(process.versions);
@@ -37,9 +42,7 @@ export function launch(name: 'doozer' | 'doozerd', argv: readonly string[]): voi
     process.exit(2);
   }
   // This file is bundled as CommonJS.
-  const path = require.resolve(
-    `./${name === 'doozer' && isQuick(argv) ? 'doozer-quick' : name}-program.cjs`,
-  );
+  const path = require.resolve(`./${selectBundle(name, argv)}-program.cjs`);
   // Other runtimes have other caches, and Windows has no owners and modes to verify.
   const { bun, deno } = process.versions;
   const isSupported = (bun ?? deno) === undefined && process.platform !== 'win32';
@@ -54,12 +57,15 @@ export function launch(name: 'doozer' | 'doozerd', argv: readonly string[]): voi
 }
 
 function runCached(path: string, directory: string, argv: readonly string[]): Promise<void> {
-  const source = readFileSync(path);
+  const source = readWrapped(path);
   const cache = new CodeCache(directory, path, source);
   const cached = cache.read();
-  // The bundle is ASCII. The wrapper adds no line, so stack traces match the file.
-  const wrapped = `(function (module, require, __filename, __dirname) {${source.toString('latin1')}\n})`;
-  const script = new Script(wrapped, { filename: path, cachedData: cached?.data });
+  // The bundle is ASCII.
+  const script = new Script(source.toString('latin1'), {
+    filename: path,
+    cachedData: cached?.data,
+  });
+  for (const bytes of [source, cached?.data]) free(bytes);
   const loaded = { exports: {} as Program };
   script.runInThisContext()(loaded, require, path, dirname(path));
   const program = loaded.exports;
@@ -76,4 +82,22 @@ function runCached(path: string, directory: string, argv: readonly string[]): Pr
   const timer = setTimeout(() => save('running'), saveAfterMs).unref();
   process.on('exit', saveAtExit);
   return program.run(argv, () => save('started'));
+}
+
+/** Reads the bundle into a function's text, so that V8 need not copy it to join the parts. The wrapper adds no line. */
+function readWrapped(path: string): Buffer {
+  const parts = [
+    Buffer.from('(function (module, require, __filename, __dirname) {'),
+    readFileSync(path),
+    Buffer.from('\n})'),
+  ];
+  const wrapped = Buffer.concat(parts);
+  free(parts[1]);
+  return wrapped;
+}
+
+/** An idle process may never collect these megabytes. A small buffer shares its memory with others. */
+function free(bytes: Buffer | undefined): void {
+  if (bytes !== undefined && bytes.length > Buffer.poolSize)
+    (bytes.buffer as ArrayBuffer).transfer(0);
 }

@@ -43,6 +43,6 @@ if (argv[0] === 'node') {
   const daemon = await startDaemon(JSON.parse(process.env.DAEMON_OPTIONS));
   process.on('SIGTERM', () => daemon.stop().then(() => process.exit()));
 } else {
-  const program = argv[0] === 'copier' ? 'doozerd' : 'doozer';
+  const program = argv[0] === 'copier' ? 'copier' : 'doozer';
   await (await import(`../../../src/cli/launch/${program}-program.ts`)).run(argv);
 }
