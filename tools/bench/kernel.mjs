@@ -79,6 +79,16 @@ export function readMemory(pid, isAlone = false) {
   return { rssMb: mbOf('VmRSS'), hwmMb: mbOf('VmHWM') };
 }
 
+/** Returns the anonymous memory and the PSS of a process and its descendants, in MiB. Their RSS would count Node's binary for each. */
+export function readOwnMemory(pid) {
+  const texts = listProcessTree(pid).map((one) =>
+    readFileSync(`/proc/${one}/smaps_rollup`, 'utf8'),
+  );
+  const mibOf = (name) =>
+    sum(texts.map((text) => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)[1]))) / 1024;
+  return { anonymous: mibOf('Anonymous'), pss: mibOf('Pss') };
+}
+
 /** Returns the read system calls that the processes have made so far, on files and on sockets. */
 export const readReadCalls = (pids) =>
   sum(pids.map((pid) => Number(/^syscr: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))[1])));

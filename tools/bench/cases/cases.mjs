@@ -13,6 +13,7 @@ import { keysCase } from './keys.mjs';
 import { kubernetesCases } from './kubernetes.mjs';
 import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
+import { libraryCases } from './library.mjs';
 import { limitCases } from './limits.mjs';
 import { lockCases } from './locks.mjs';
 import { microCase } from './micro.mjs';
@@ -43,6 +44,7 @@ import { webViewCases } from './web-view.mjs';
  * rounds run at the same time.
  */
 export const cases = [
+  ...libraryCases,
   ...trafficCases,
   ...putCostCases,
   putCallsCase,
@@ -82,6 +84,7 @@ export const cases = [
 /** Names that `--cases` accepts for several cases. */
 export const groups = {
   expiring: expiringCases.map(({ name }) => name),
+  library: libraryCases.map(({ name }) => name),
   limits: limitCases.map(({ name }) => name),
   neighbours: neighbourCases.map(({ name }) => name),
   'etcd-at-scale': [

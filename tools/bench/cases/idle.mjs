@@ -2,7 +2,7 @@
 // shorter or separate windows mostly measure noise.
 
 import { pause } from '../../lib/rig.mjs';
-import { readCpuMs, readWakeUps, sum } from '../kernel.mjs';
+import { readCpuMs, readOwnMemory, readWakeUps, sum } from '../kernel.mjs';
 import { startCluster } from '../systems/start.mjs';
 import { startWithBackup } from './backup.mjs';
 
@@ -26,7 +26,8 @@ export const idleCases = [
 function idleCase(name, about, systems, start) {
   const metrics = [
     { key: 'corePercent', unit: '%' },
-    { key: 'rssMb', unit: 'MB' },
+    { key: 'anonymous', unit: 'MiB' },
+    { key: 'pss', unit: 'MiB' },
     { key: 'wakeUpsEachSecond', unit: '' },
   ];
   const open = async (stage) => {
@@ -47,10 +48,12 @@ async function measure(cluster, { contender, options }) {
   const before = read();
   await pause(Math.max(secondsMin, options.secs) * 1000);
   const [elapsedMs, cpuMs, wakeUps] = read().map((value, i) => value - before[i]);
+  const memories = pids.map(readOwnMemory);
   const nodeMs = elapsedMs * pids.length;
   return {
     corePercent: (cpuMs / nodeMs) * 100,
-    rssMb: cluster.rssMb(),
+    anonymous: sum(memories.map(({ anonymous }) => anonymous)) / pids.length,
+    pss: sum(memories.map(({ pss }) => pss)) / pids.length,
     // The other systems spread their work over several threads.
     ...(contender.system === 'doozer' && { wakeUpsEachSecond: (wakeUps / nodeMs) * 1000 }),
   };
