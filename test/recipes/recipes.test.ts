@@ -170,8 +170,8 @@ test('the rate limiter allows only the limit out of a burst, and its counter exp
   expect(results.sort()).toEqual([...Array(3).fill('allowed\n0'), denied, denied]);
   // The process that created the counter has exited.
   const [counter] = await client.walk('/rate/**').toArray();
-  expect((await client.lease(counter.lease)).lengthMs).toBe(60_000);
-  await client.revoke(counter.lease);
+  expect(counter.leftMs).toBeLessThanOrEqual(60_000);
+  await client.delete(counter.path);
   expect(await request()).toBe('allowed\n0');
   await client.set(counter.path, '9');
   expect(await request()).toBe('too many; retry after 60 s\n0');

@@ -346,7 +346,7 @@ test.each([
   const members = [...three.slice(0, 2), member(idC, 2, { silentMs: 9000 })];
   const client = {
     admin: { health: async () => health(0, { members, timeoutScale }) },
-    close: () => {},
+    [Symbol.asyncDispose]: async () => {},
   };
   const [connect, notices] = [async () => client, []];
   const printNotice = (line) => notices.push(line);
@@ -361,7 +361,7 @@ test('the connection to the leader allows for the round trip to the first node',
   const timeouts: number[] = [];
   const connectTo = async (_address: string, timeoutMs: number) => {
     timeouts.push(timeoutMs);
-    return { admin: { health: async () => health(0) }, close: () => {} };
+    return { admin: { health: async () => health(0) }, [Symbol.asyncDispose]: async () => {} };
   };
   await getLeaderView({ connect: async () => follower, connectTo });
   expect(timeouts[0]).toBeGreaterThan(7 * roundTripMs);
@@ -373,7 +373,7 @@ test('status finds the only node with data behind a name that leads to an empty 
   const nodes = { 'localhost:1': empty, 'n1:1': empty, '127.0.0.1:1': survivor, 'n0:1': survivor };
   const connectTo = async (address: string) => {
     if (!nodes[address]) throw new ClusterError('ERR_UNREACHABLE', 'connection refused');
-    return { admin: { health: async () => nodes[address] }, close: () => {} };
+    return { admin: { health: async () => nodes[address] }, [Symbol.asyncDispose]: async () => {} };
   };
   const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n1:1'), connectTo };
   const [problem] = summariseCluster(await surveyCluster(context)).problems;
@@ -388,7 +388,7 @@ test('status finds the node behind a name whose old data keeps it from filling a
   const nodes = { 'localhost:1': leader, 'n0:1': leader, '127.0.0.1:1': old };
   const connectTo = async (address: string) => {
     if (!nodes[address]) throw new ClusterError('ERR_UNREACHABLE', 'connection refused');
-    return { admin: { health: async () => nodes[address] }, close: () => {} };
+    return { admin: { health: async () => nodes[address] }, [Symbol.asyncDispose]: async () => {} };
   };
   const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n0:1'), connectTo };
   const [problem] = summariseCluster(await surveyCluster(context)).problems;
