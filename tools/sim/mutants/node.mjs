@@ -107,7 +107,7 @@ export const node = [
     bug: 'a snapshot contains a state older than its index',
     source: 'etcd 3.5 postmortem; ZOOKEEPER-3127',
     file: 'src/server/node/snapshots/writer.ts',
-    test: 'test/server/node/snapshots.test.ts',
+    test: 'test/server/node/snapshots/snapshots.test.ts',
     edits: [
       [
         'onApplied(): void {',
@@ -124,7 +124,7 @@ export const node = [
     bug: 'a snapshot starts while the previous one is still being written',
     source: 'etcd#18055',
     file: 'src/server/node/snapshots/writer.ts',
-    test: 'test/server/node/snapshot-writer.test.ts',
+    test: 'test/server/node/snapshots/snapshot-writer.test.ts',
     edits: [
       ['return (\n      !this.isBusy &&', 'return ('],
       ['if (this.isBusy || (meta.index', 'if ((meta.index'],

@@ -104,7 +104,7 @@ export const wal = [
     also: [
       {
         file: 'src/server/node/snapshots/writer.ts',
-        test: 'test/server/node/snapshot-writer.test.ts',
+        test: 'test/server/node/snapshots/snapshot-writer.test.ts',
         edits: [
           [
             'const stats = await this.#writeWithRetry(snapshot, meta);',

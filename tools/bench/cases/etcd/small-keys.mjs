@@ -1,8 +1,8 @@
 // Keys of 56 bytes with values of 64, on one node: transactions, reads of the history, and how many
 // fit into a small pod. The sizes define these cases, so `--files-part` does not scale them.
-import { limitRunningProcess, readCpuMs, toNodeMemoryLimit } from '../kernel.mjs';
-import { waitUntilIdle, withCluster } from '../kubeload.mjs';
-import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
+import { limitRunningProcess, readCpuMs, toNodeMemoryLimit } from '../../kernel.mjs';
+import { waitUntilIdle, withCluster } from '../../kubeload.mjs';
+import { startCluster, startWithEtcdFlags } from '../../systems/start.mjs';
 
 const keys = 100_000;
 const warmKeys = 20_000;

@@ -1,14 +1,14 @@
 // Tests when a node writes a snapshot, how far it compacts the log, and how it handles a full disk.
 import { expect, test } from 'vitest';
-import { ClusterError, limits } from '../../../src/base/index.ts';
-import { emptyTree } from '../../../src/core/tree/index.ts';
-import { encodedEntryLength } from '../../../src/protocol/index.ts';
-import { SnapshotWriter } from '../../../src/server/node/snapshots/writer.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { FakeNodeStore } from '../../support/fake-node-store.ts';
-import { lineLogger } from '../../support/line-logger.ts';
-import { entry, metaAt } from '../wal/support.ts';
-import { componentsWith } from './support.ts';
+import { ClusterError, limits } from '../../../../src/base/index.ts';
+import { emptyTree } from '../../../../src/core/tree/index.ts';
+import { encodedEntryLength } from '../../../../src/protocol/index.ts';
+import { SnapshotWriter } from '../../../../src/server/node/snapshots/writer.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { FakeNodeStore } from '../../../support/fake-node-store.ts';
+import { lineLogger } from '../../../support/line-logger.ts';
+import { entry, metaAt } from '../../wal/support.ts';
+import { componentsWith } from '../support.ts';
 
 const bytesEach = encodedEntryLength(entry(100, 1));
 

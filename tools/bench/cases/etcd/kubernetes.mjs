@@ -2,10 +2,10 @@
 // objects, compare-and-swap writes, and three clients that watch everything.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { flushAndReadDeviceBytes, readCpuMs, readReadCalls } from '../kernel.mjs';
-import { waitUntilIdle, withCluster } from '../kubeload.mjs';
-import { findRestoreTool } from '../systems/etcd.mjs';
-import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
+import { flushAndReadDeviceBytes, readCpuMs, readReadCalls } from '../../kernel.mjs';
+import { waitUntilIdle, withCluster } from '../../kubeload.mjs';
+import { findRestoreTool } from '../../systems/etcd.mjs';
+import { startCluster, startWithEtcdFlags } from '../../systems/start.mjs';
 
 const [pods, smallObjects] = [150_000, 500_000];
 const writesPerSecond = 1000;

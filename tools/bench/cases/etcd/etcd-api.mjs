@@ -1,10 +1,10 @@
 // Compares doozer's etcd API with etcd. One program, built on etcd's Go client, drives both.
 
-import { pause } from '../../lib/rig.mjs';
-import { readMemory, sum } from '../kernel.mjs';
-import { fill, runLoad } from '../load.mjs';
-import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
-import { keys, valueBytes, warmSeconds } from './traffic.mjs';
+import { pause } from '../../../lib/rig.mjs';
+import { readMemory, sum } from '../../kernel.mjs';
+import { fill, runLoad } from '../../load.mjs';
+import { startCluster, startWithEtcdFlags } from '../../systems/start.mjs';
+import { keys, valueBytes, warmSeconds } from '../traffic.mjs';
 
 const shared = { systems: ['doozer', 'etcd'], tool: 'etcd' };
 const largeValueBytes = 2048;

@@ -1,8 +1,8 @@
 // A follower that needs compacted entries receives a snapshot. Small logs make that happen quickly.
 import { expect, test } from 'vitest';
-import { limits, type NodeId, revision } from '../../../src/base/index.ts';
-import { newestVersion } from '../../../src/core/tree/index.ts';
-import { Cluster, globOf, idOf } from '../../support/cluster.ts';
+import { limits, type NodeId, revision } from '../../../../src/base/index.ts';
+import { newestVersion } from '../../../../src/core/tree/index.ts';
+import { Cluster, globOf, idOf } from '../../../support/cluster.ts';
 
 const smallLogs = {
   controller: null,

@@ -1,23 +1,27 @@
 // Tests a snapshot sender and its receivers over links that lose and duplicate messages.
 import { expect, test } from 'vitest';
-import { bootNumber, limits, logIndex, term } from '../../../src/base/index.ts';
-import { diskValuesVersion, encodeSnapshot, type TreeState } from '../../../src/core/tree/index.ts';
-import type { NodeMessage, PeerFrame } from '../../../src/protocol/index.ts';
-import { SnapshotReceiver } from '../../../src/server/node/snapshots/receiver.ts';
-import { SnapshotSender } from '../../../src/server/node/snapshots/sender.ts';
+import { bootNumber, limits, logIndex, term } from '../../../../src/base/index.ts';
+import {
+  diskValuesVersion,
+  encodeSnapshot,
+  type TreeState,
+} from '../../../../src/core/tree/index.ts';
+import type { NodeMessage, PeerFrame } from '../../../../src/protocol/index.ts';
+import { SnapshotReceiver } from '../../../../src/server/node/snapshots/receiver.ts';
+import { SnapshotSender } from '../../../../src/server/node/snapshots/sender.ts';
 import {
   LocalSnapshot,
   toPortableSnapshot,
   ValueFiles,
   Values,
   valueDefaults,
-} from '../../../src/server/values/index.ts';
-import { idOf, letterOf } from '../../support/cluster.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { FakeNodeStore, joined } from '../../support/fake-node-store.ts';
-import { memoryDisk } from '../../support/memory-disk.ts';
-import { toSource } from '../values/support.ts';
-import { componentsWith, metaOf, treeOf } from './support.ts';
+} from '../../../../src/server/values/index.ts';
+import { idOf, letterOf } from '../../../support/cluster.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { FakeNodeStore, joined } from '../../../support/fake-node-store.ts';
+import { memoryDisk } from '../../../support/memory-disk.ts';
+import { toSource } from '../../values/support.ts';
+import { componentsWith, metaOf, treeOf } from '../support.ts';
 
 const leader = idOf('A');
 const big = (count: number): TreeState => treeOf(count, 100 * 1024);
