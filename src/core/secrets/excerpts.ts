@@ -53,7 +53,7 @@ export function searchBody(body: Uint8Array, search: string, maskAs?: string): E
   if (start === -1 || isKubernetesSecret(text)) return null;
   if (maskAs === undefined) return quoteMatch(text, start, search);
   if (start > maskedLengthMax)
-    return { before: '…', match: toLine(text.slice(start, start + search.length)), after: '…' };
+    return { description: 'the match is too far in to check for secrets' };
   const masked = maskSecrets(maskAs, text, start + search.length + headLength);
   const maskedStart = findMatch(masked, search);
   return maskedStart === -1
