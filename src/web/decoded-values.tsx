@@ -7,11 +7,19 @@ import { decodeExactly } from './text.ts';
 /** One or two versions of a value, oldest first. `null` means that there is no file. */
 type Versions = readonly (Uint8Array | null)[];
 
+/** The real texts behind masked ones, which a diff compares, and the path by which they were masked. */
+type Source = { readonly path: string; readonly texts: readonly string[] };
+
 /** What the page may show of the versions. A missing version is an empty text. */
 export type ValueView =
   | { readonly kind: 'bytes' }
-  | { readonly kind: 'object'; readonly texts: readonly string[]; readonly isMasked: boolean }
-  | { readonly kind: 'masked'; readonly texts: readonly string[] };
+  | {
+      readonly kind: 'object';
+      readonly texts: readonly string[];
+      readonly isMasked: boolean;
+      readonly source?: Source;
+    }
+  | { readonly kind: 'masked'; readonly texts: readonly string[]; readonly source: Source };
 
 type Decoded = {
   readonly secret: 'kubernetes' | 'likely' | null;
@@ -39,15 +47,13 @@ function decodePlain(path: string, versions: Versions, isRevealed: boolean): Dec
   if (texts.some(isKubernetesSecret))
     return { secret: 'kubernetes', view: isRevealed ? bytesView : null };
   const exactTexts = versions.map((bytes) => (bytes === null ? '' : decodeExactly(bytes)));
-  const masked = maskVersions(
-    path,
-    texts.map((text, i) => exactTexts[i] ?? text),
-  );
+  const source = { path, texts: texts.map((text, i) => exactTexts[i] ?? text) };
+  const masked = maskVersions(path, source.texts);
   if (masked === null) return { secret: null, view: bytesView };
   if (isRevealed) return { secret: 'likely', view: bytesView };
   return {
     secret: 'likely',
-    view: exactTexts.includes(null) ? null : { kind: 'masked', texts: masked },
+    view: exactTexts.includes(null) ? null : { kind: 'masked', texts: masked, source },
   };
 }
 
@@ -62,14 +68,14 @@ async function decodeObjects(versions: Versions, isRevealed: boolean): Promise<D
     (bytes) => bytes && decodeObject(bytes, detectEncoding(bytes) ?? 'json'),
   );
   const texts = objects.map((object) => (object === null ? '' : formatObject(object)));
-  const show = (masked: string[] | null): ValueView =>
+  const show = (masked: string[] | null, source?: Source): ValueView =>
     masked === null || isRevealed
       ? { kind: 'object', texts, isMasked: false }
-      : { kind: 'object', texts: masked, isMasked: true };
+      : { kind: 'object', texts: masked, isMasked: true, ...(source && { source }) };
   if (!versions.map(toLossyText).some(isKubernetesSecret)) {
     // The key of an object is its name, which says nothing about its fields.
     const masked = maskVersions('/', texts);
-    return { secret: masked && 'likely', view: show(masked) };
+    return { secret: masked && 'likely', view: show(masked, { path: '/', texts }) };
   }
   // Another kind of object has a Secret somewhere inside.
   if (objects.some((object) => object && object['kind'] !== 'Secret'))
@@ -89,6 +95,9 @@ type DecodedValuesProps = {
 
 const mountedValues = new Set<DecodedValues>();
 
+export const hasRevealedValues = (): boolean =>
+  mountedValues.values().some((values) => values.showsSecret);
+
 /** Hides the secrets of every value and diff that the user has revealed. */
 export function hideRevealedValues(): void {
   for (const values of mountedValues) values.hide();
@@ -107,6 +116,10 @@ export class DecodedValues extends Component<DecodedValuesProps> {
 
   override componentWillUnmount(): void {
     mountedValues.delete(this);
+  }
+
+  get showsSecret(): boolean {
+    return this.#isRevealed && Boolean(this.#decoded?.secret);
   }
 
   hide(): void {

@@ -1,14 +1,13 @@
-import { diffArrays } from 'diff';
 import { Component } from 'preact';
 import { formatByteSize } from '../base/index.ts';
+import { createLineMasker, type LineMasker } from '../core/secrets/index.ts';
 import { DecodedValues, type ValueView } from './decoded-values.tsx';
+import { compare, diffMsMax, type Row, toRows } from './diff-rows.ts';
 import { formatCount, formatNumber } from './format.ts';
 import { isSameBody } from './stored.ts';
 import { decodeExactly } from './text.ts';
 
-const contextLines = 3;
-/** Bounds on the work for one diff, and on how much of it is displayed. */
-const diffMsMax = 300;
+/** Bounds on how much of a diff is displayed. */
 const rowsMax = 600;
 const partsMax = 60;
 const unchangedCharactersMax = 240;
@@ -16,56 +15,6 @@ const changedCharactersMax = 2000;
 
 /** Characters that would be invisible, or would change the direction of the surrounding text. */
 const invisible = /[\r\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g;
-
-/**
- * `other` is the line that replaced this one or that this one replaced. A `skipped` row stands for
- * `number` unchanged lines.
- */
-export type Row = {
-  kind: 'same' | 'removed' | 'added' | 'skipped';
-  number: number;
-  text: string;
-  other?: string | undefined;
-};
-
-const splitLines = (text: string) => text.match(/[^\n]*\n|[^\n]+/g) ?? [];
-
-/** Compares two lists. If that takes too long, reports everything as replaced. */
-const compare = (before: string[], after: string[], timeout: number) =>
-  diffArrays(before, after, { timeout }) ?? [
-    { value: before, removed: true, added: false },
-    { value: after, removed: false, added: true },
-  ];
-
-function toRows(before: string, after: string) {
-  const changes = compare(splitLines(before), splitLines(after), diffMsMax);
-  const rows: Row[] = [];
-  let [oldNumber, newNumber] = [1, 1];
-  changes.forEach(({ value, added, removed }, i) => {
-    if (added || removed) {
-      const neighbour = changes[removed ? i + 1 : i - 1];
-      const isPaired =
-        (neighbour?.added || neighbour?.removed) && neighbour.value.length === value.length;
-      value.forEach((text, k) => {
-        const other = isPaired ? neighbour.value[k] : undefined;
-        if (added) rows.push({ kind: 'added', number: newNumber++, text, other });
-        else rows.push({ kind: 'removed', number: oldNumber++, text, other });
-      });
-      return;
-    }
-    const head = i === 0 ? 0 : contextLines;
-    const tail = i === changes.length - 1 ? 0 : contextLines;
-    const skipped = value.length - head - tail;
-    value.forEach((text, k) => {
-      if (skipped < 2 || k < head || k >= head + skipped)
-        rows.push({ kind: 'same', number: newNumber + k, text });
-      else if (k === head) rows.push({ kind: 'skipped', number: skipped, text: '' });
-    });
-    oldNumber += value.length;
-    newNumber += value.length;
-  });
-  return rows;
-}
 
 /** Shortens a long text in the middle, and makes invisible characters visible. */
 function renderText(text: string, max: number) {
@@ -99,8 +48,8 @@ function renderLine({ kind, text, other }: Row, ending: RegExp, untilMs: number)
   );
 }
 
-function renderTextDiff(before: string, after: string) {
-  const rows = toRows(before, after);
+function renderTextDiff(before: string, after: string, mask: LineMasker | null = null) {
+  const rows = toRows(before, after, mask);
   const count = (kind: Row['kind']) => rows.filter((row) => row.kind === kind).length;
   // Line endings are shown only where they may be the difference.
   const ending = /(?<!\r)\n/.test(before) || /(?<!\r)\n/.test(after) ? /\n$/ : /\r\n$/;
@@ -156,12 +105,10 @@ function renderBodyDiff(before: Uint8Array | null, after: Uint8Array | null) {
   );
 }
 
-function renderDecodedDiff({
-  kind,
-  texts: [before = '', after = ''],
-}: Exclude<ValueView, { kind: 'bytes' }>) {
-  if (before !== after) return renderTextDiff(before, after);
-  if (kind === 'masked') return <p class="dim">Only hidden text differs.</p>;
+function renderDecodedDiff({ source, texts }: Exclude<ValueView, { kind: 'bytes' }>) {
+  const [before = '', after = ''] = source?.texts ?? texts;
+  if (before !== after)
+    return renderTextDiff(before, after, source && createLineMasker(source.path, before, after));
   return (
     <p class="dim">
       Only the encoding, hidden text or <code>managedFields</code> differs.

@@ -5,10 +5,13 @@
 export { type Excerpt, previewBody, searchBody } from './excerpts.ts';
 export { isKubernetesSecret } from './kubernetes.ts';
 export {
+  createLineMasker,
   findSecrets,
+  type LineMasker,
   maskSecrets,
   maskSecretsInMessage,
   maskVersions,
   secretMask,
+  splitLines,
 } from './mask.ts';
 export { maskSecretsInUrl } from './url.ts';

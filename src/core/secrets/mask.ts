@@ -8,6 +8,8 @@ const changedSecretMask = '(hidden, changed)';
 
 /** A password can start inside a text's visible part, and be recognisable only by what follows. */
 const lookaheadLength = 4096;
+/** The last word in this many characters before a secret counts as the name of its field. */
+const fieldLengthMax = 80;
 
 function isSecretFile(path: string, text: string): boolean {
   const names = path.split('/');
@@ -59,12 +61,13 @@ function mergeSpans(spans: Span[]): Span[] {
 function replaceSpans(
   text: string,
   spans: readonly Span[],
-  toMask: (secret: string) => string,
+  toMask: (secret: string, precedingText: string) => string,
 ): string {
   let [result, at] = ['', 0];
   for (const { start, end } of spans) {
     if (start >= text.length) break;
-    result += text.slice(at, start) + toMask(text.slice(start, end));
+    const precedingText = text.slice(at, start);
+    result += precedingText + toMask(text.slice(start, end), precedingText);
     at = end;
   }
   return result + text.slice(at);
@@ -77,21 +80,64 @@ export function maskSecrets(path: string, text: string, length = text.length): s
 }
 
 /**
- * Masks the versions of a file, oldest first, or returns `null` if none has a secret. A secret that
- * the previous version lacks is marked, so that a diff shows where it changed.
+ * Masks the versions of a file, oldest first, or returns `null` if none has a secret. A secret is marked
+ * if its field had another in the previous version, or if both the field and the secret are new.
  */
-export function maskVersions(path: string, texts: readonly string[]): string[] | null {
-  let earlier = new Set<string>();
+export const maskVersions = (path: string, texts: readonly string[]): string[] | null =>
+  replaceInVersions(path, texts, (_, mask) => mask);
+
+function replaceInVersions(
+  path: string,
+  texts: readonly string[],
+  replace: (secret: string, mask: string) => string,
+): string[] | null {
+  let earlierByField = new Map<string, string[]>();
   let hasSecret = false;
   const masked = texts.map((text) => {
-    const current = new Set<string>();
-    const result = replaceSpans(text, findSecrets(path, text), (secret) => {
-      current.add(secret);
-      return earlier.size === 0 || earlier.has(secret) ? secretMask : changedSecretMask;
+    const earlier = new Set([...earlierByField.values()].flat());
+    const secretsByField = new Map<string, string[]>();
+    const result = replaceSpans(text, findSecrets(path, text), (secret, precedingText) => {
+      const field =
+        precedingText
+          .slice(-fieldLengthMax)
+          .match(/[\w.-]*\w/g)
+          ?.at(-1) ?? '';
+      const secrets = secretsByField.get(field) ?? [];
+      const previous = earlierByField.get(field)?.[secrets.length];
+      secrets.push(secret);
+      secretsByField.set(field, secrets);
+      const isSame =
+        previous === undefined ? earlier.size === 0 || earlier.has(secret) : previous === secret;
+      return replace(secret, isSame ? secretMask : changedSecretMask);
     });
-    hasSecret ||= current.size > 0;
-    earlier = current;
+    hasSecret ||= secretsByField.size > 0;
+    earlierByField = secretsByField;
     return result;
   });
   return hasSecret ? masked : null;
+}
+
+/** Returns a line of a diff, by its index in the old text, the new text, or both if it is unchanged. */
+export type LineMasker = (oldIndex: number | null, newIndex: number | null) => string;
+
+export const splitLines = (text: string): string[] => text.match(/[^\n]*\n|[^\n]+/g) ?? [];
+
+/**
+ * Masks the lines of a diff, or returns `null` if neither text has a secret. Callers compare the real
+ * lines, because no diff of masked texts can tell which of two secrets has moved or changed.
+ */
+export function createLineMasker(path: string, before: string, after: string): LineMasker | null {
+  const masked = replaceInVersions(path, [before, after], (secret, mask) =>
+    secret.replace(/[^\r\n]+/g, mask),
+  );
+  if (masked === null) return null;
+  const [oldLines = [], newLines = []] = masked.map(splitLines);
+  return (oldIndex, newIndex) => {
+    const [oldLine = '', newLine = ''] = [oldLines[oldIndex ?? -1], newLines[newIndex ?? -1]];
+    if (oldIndex === null || newIndex === null) return oldLine + newLine;
+    // Its neighbours can make a line a secret in only one of the versions.
+    return oldLine.includes(secretMask)
+      ? oldLine
+      : newLine.replaceAll(changedSecretMask, secretMask);
+  };
 }

@@ -1,6 +1,6 @@
 import type { TargetedEvent } from 'preact';
 import { limits } from '../../base/index.ts';
-import { hideRevealedValues } from '../decoded-values.tsx';
+import { hasRevealedValues, hideRevealedValues } from '../decoded-values.tsx';
 import { formatCount, formatNumber } from '../format.ts';
 import type { ListId } from '../list-id.ts';
 import type { Model } from '../model.ts';
@@ -68,8 +68,12 @@ export class TreeSearch {
     this.set(this.#typed);
   }
 
+  get #showsSecrets(): boolean {
+    return !this.#isMasked || hasRevealedValues();
+  }
+
   #toggleMask = () => {
-    this.#isMasked = !this.#isMasked;
+    this.#isMasked = this.#showsSecrets;
     if (this.#isMasked) hideRevealedValues();
     this.#deps.previews.setMasked(this.#isMasked);
     this.repeat();
@@ -89,7 +93,7 @@ export class TreeSearch {
         {this.#renderField('filter', 'Path', 'text or glob')}
         {this.#renderField('value', 'Value', 'any text')}
         <button type="button" class="plain" onClick={this.#toggleMask}>
-          {this.#isMasked ? 'Show secrets' : 'Hide secrets'}
+          {this.#showsSecrets ? 'Hide secrets' : 'Show secrets'}
         </button>
         <span id="filter-note" class="dim" role="status">
           {this.#renderNote()}

@@ -20,6 +20,18 @@ async function start(files: Record<string, string | Uint8Array>): Promise<string
 const withPrompt = (prompt: () => Promise<string>) => Object.assign(terminal(), { prompt });
 
 describe('doozer undo --to', () => {
+  it('marks each line whose secret differs, and shows none', async () => {
+    const undo = await start({ env: 'API_KEY=B\nAPI_KEY_OLD=A\nTOKEN=t\n' });
+    await fill(dir, { env: 'API_KEY=C\nAPI_KEY_OLD=B\nTOKEN=t\n' });
+    expect((await run(`${undo} --dry-run`)).output.split('\n  ').slice(2)).toEqual([
+      '- API_KEY=(hidden)',
+      '- API_KEY_OLD=(hidden)',
+      '+ API_KEY=(hidden, changed)',
+      '+ API_KEY_OLD=(hidden, changed)',
+      '  TOKEN=(hidden)\n',
+    ]);
+  });
+
   it('shows a plan, restores, reverts and deletes, and can itself be undone', async () => {
     const before = { gone: '', same: '1', text: 'a\nb\nc\nd\n' };
     const undo = await start(before);

@@ -115,6 +115,12 @@ test('marks the secrets that changed between two versions', () => {
   ]);
 });
 
+test('marks a secret that has moved to another field', () => {
+  expect(maskVersions('/env', ['TOKEN=b\nOLD_TOKEN=a', 'TOKEN=b\nOLD_TOKEN=b'])?.[1]).toContain(
+    'OLD_TOKEN=(hidden, changed)',
+  );
+});
+
 // Quadratic time would exceed the test's timeout.
 test('masks long repetitions of the parts that start a search @slow', () => {
   const parts = [

@@ -1,4 +1,6 @@
+import type { StructuredPatchHunk } from 'diff';
 import { compareDocuments, formatDifferences } from '../../../core/documents/index.ts';
+import { createLineMasker, type LineMasker } from '../../../core/secrets/index.ts';
 import { describeAction, type SkipReason, skipReasons } from '../../../core/undo/index.ts';
 import type { FilePlan, PlannedChange } from '../../../operations/undo/plan.ts';
 import { writeBuffered } from '../../kit/output/buffered-output.ts';
@@ -80,8 +82,7 @@ async function formatChange(
     });
   const differences = await compareDocuments(path, before, after);
   const settings = formatDifferences(differences ?? []);
-  const lines =
-    settings.length > 0 ? settings : await diffBodies(...maskBodies(path, before, after));
+  const lines = settings.length > 0 ? settings : await diffBodies(path, before, after);
   return `${[`${action} ${path}`, ...(isDryRun ? lines : shorten(lines))].join('\n  ')}\n`;
 }
 
@@ -99,24 +100,42 @@ async function formatKeptValues(
   return (isDryRun ? lines : shorten(lines)).map((line) => `  ${line}\n`).join('');
 }
 
-async function diffBodies(before: Uint8Array | null, after: Uint8Array | null): Promise<string[]> {
+async function diffBodies(
+  path: string,
+  before: Uint8Array | null,
+  after: Uint8Array | null,
+): Promise<string[]> {
   const [oldText, newText] = [before && toText(before), after && toText(after)];
-  if (oldText?.trimEnd().includes('\n') && newText !== null) {
+  const [oldShown, newShown] = maskBodies(path, before, after);
+  const isMultiline = oldShown !== null && toText(oldShown)?.trimEnd().includes('\n');
+  if (isMultiline && oldText !== null && newText !== null) {
     const { structuredPatch } = await import('diff');
     const patch = structuredPatch('', '', oldText, newText, '', '', {
       context: 1,
       maxEditLength: changedLinesMax,
     });
-    if (patch !== undefined)
-      return patch.hunks.flatMap(({ lines, oldStart }) => [
-        `@ line ${oldStart}`,
-        ...lines.map((line) => `${line[0]} ${line.slice(1)}`),
-      ]);
+    const mask = createLineMasker(path, oldText, newText);
+    if (patch !== undefined) return patch.hunks.flatMap((hunk) => formatHunk(hunk, mask));
   }
   return [
-    ...(before ? [`- ${formatBody(before)}`] : []),
-    ...(after ? [`+ ${formatBody(after)}`] : []),
+    ...(oldShown ? [`- ${formatBody(oldShown)}`] : []),
+    ...(newShown ? [`+ ${formatBody(newShown)}`] : []),
   ];
+}
+
+function formatHunk(
+  { lines, newStart, oldStart }: StructuredPatchHunk,
+  mask: LineMasker | null,
+): string[] {
+  let [oldIndex, newIndex] = [oldStart - 1, newStart - 1];
+  const formatLine = (line: string): string => {
+    const [sign] = line;
+    // A backslash starts the note about a missing newline.
+    if (mask === null || sign === '\\') return `${sign} ${line.slice(1)}`;
+    const text = mask(sign === '+' ? null : oldIndex++, sign === '-' ? null : newIndex++);
+    return `${sign} ${text.replace(/\n$/, '')}`;
+  };
+  return [`@ line ${oldStart}`, ...lines.map(formatLine)];
 }
 
 function shorten(lines: readonly string[]): string[] {

@@ -1,0 +1,69 @@
+import { diffArrays } from 'diff';
+import { type LineMasker, splitLines } from '../core/secrets/index.ts';
+
+const contextLines = 3;
+/** Bounds the work for one diff. */
+export const diffMsMax = 300;
+
+/**
+ * `other` is the line that replaced this one or that this one replaced. A `skipped` row stands for
+ * `number` unchanged lines.
+ */
+export type Row = {
+  kind: 'same' | 'removed' | 'added' | 'skipped';
+  number: number;
+  text: string;
+  other?: string | undefined;
+};
+
+/** Compares two lists. If that takes too long, reports everything as replaced. */
+export const compare = (before: string[], after: string[], timeout: number) =>
+  diffArrays(before, after, { timeout }) ?? [
+    { value: before, removed: true, added: false },
+    { value: after, removed: false, added: true },
+  ];
+
+/** Compares the real lines, and shows them through `mask`, if there is one. */
+export function toRows(before: string, after: string, mask: LineMasker | null): Row[] {
+  const changes = compare(splitLines(before), splitLines(after), diffMsMax);
+  const rows: Row[] = [];
+  let [oldNumber, newNumber] = [1, 1];
+  changes.forEach(({ value, added, removed }, i) => {
+    if (added || removed) {
+      const neighbour = changes[removed ? i + 1 : i - 1];
+      const isPaired =
+        (neighbour?.added || neighbour?.removed) && neighbour.value.length === value.length;
+      const first = added ? newNumber : oldNumber;
+      // A removal precedes the addition that replaces it.
+      const otherFirst = added ? oldNumber - value.length : newNumber;
+      const show = (text: string, isNew: boolean, number: number): string =>
+        (isNew ? mask?.(null, number - 1) : mask?.(number - 1, null)) ?? text;
+      value.forEach((text, k) => {
+        rows.push({
+          kind: added ? 'added' : 'removed',
+          number: first + k,
+          text: show(text, added, first + k),
+          other: isPaired ? show(neighbour.value[k] ?? '', !added, otherFirst + k) : undefined,
+        });
+      });
+      if (added) newNumber += value.length;
+      else oldNumber += value.length;
+      return;
+    }
+    const head = i === 0 ? 0 : contextLines;
+    const tail = i === changes.length - 1 ? 0 : contextLines;
+    const skipped = value.length - head - tail;
+    value.forEach((text, k) => {
+      if (skipped < 2 || k < head || k >= head + skipped)
+        rows.push({
+          kind: 'same',
+          number: newNumber + k,
+          text: mask?.(oldNumber + k - 1, newNumber + k - 1) ?? text,
+        });
+      else if (k === head) rows.push({ kind: 'skipped', number: skipped, text: '' });
+    });
+    oldNumber += value.length;
+    newNumber += value.length;
+  });
+  return rows;
+}
