@@ -339,7 +339,7 @@ export class History extends Component<HistoryProps, HistoryState> {
       ...renderRows(entries.filter((entry) => entry.revision <= gapsThrough)),
     ];
     return (
-      <section class="history" aria-labelledby="history-title">
+      <section class="history" aria-labelledby="history-title" tabIndex={-1}>
         <div class="title">
           <h3 id="history-title">
             History

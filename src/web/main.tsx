@@ -10,6 +10,7 @@ import { hideOverlaysIfSignedOut } from './editing/confirm.tsx';
 import { dropUnchangedDrafts } from './editing/drafts.ts';
 import { confirmSignOut, UnsavedFiles } from './editing/unsaved.tsx';
 import { DetailsPane } from './file.tsx';
+import { recoverFocus } from './focus.ts';
 import { formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
@@ -32,6 +33,7 @@ import { knownSession, session } from './session.ts';
 import { Account, SignIn } from './sign-in.tsx';
 import { Stream } from './stream.ts';
 import { fileCells, type Item, measureNames, Tree } from './tree.tsx';
+import { clearEntry, getSearchedValue, isForeignEntry, recordEntry } from './visits.ts';
 import { type Resumed, selectBanner } from './warnings.ts';
 
 /**
@@ -186,7 +188,9 @@ function go(path: string): void {
 /** Expands and selects a path, including its ancestors. */
 function revealPath(path: string): void {
   if (!isPath(path)) return model.selectNothing(path);
-  for (const directory of [...ancestorPaths(path), path]) {
+  const directories = [...ancestorPaths(path), path];
+  makeRoomFor(directories);
+  for (const directory of directories) {
     if (model.getDirectory(directory) === undefined) openList(directoryList(directory));
   }
   linkedPath = path === '/' ? null : path;
@@ -196,6 +200,14 @@ function revealPath(path: string): void {
   model.select(path);
   extendListsToLink();
   stream.send({ kind: 'look', path });
+}
+
+/** Closes the directories that were opened first, if the limit would keep these from opening. */
+function makeRoomFor(directories: readonly string[]): void {
+  const listOthers = () =>
+    model.listOpenDirectories().filter((each) => !directories.includes(each));
+  for (const other of listOthers())
+    if (listOthers().length + directories.length > limits.webListsMax) closeSubtree(other);
 }
 
 function onTermsChanged(): void {
@@ -225,33 +237,29 @@ function refine(changes: Partial<ReportQuery>): void {
 }
 
 /** Follows a link without reloading the page. */
-function navigate(url: string): void {
-  history.pushState(null, '', url);
+function navigate(url: string, searchedValue = ''): void {
+  recordEntry(url, searchedValue, true);
   followUrl();
   drawNow();
   if (document.activeElement === document.body) document.getElementById('page-title')?.focus();
 }
 
 function formatTreeUrl(): string {
-  const terms = Object.entries(search.terms).filter(([, text]) => text !== '');
-  return `${toUrl(model.selected)}${terms.length > 0 ? '?' : ''}${new URLSearchParams(terms)}`;
+  const { filter } = search.terms;
+  return toUrl(model.selected) + (filter === '' ? '' : `?${new URLSearchParams({ filter })}`);
 }
 
 function setUrl(addsHistoryEntry: boolean): void {
   const url = openReport.query === null ? formatTreeUrl() : toReportUrl(openReport.query);
-  try {
-    if (addsHistoryEntry) history.pushState(null, '', url);
-    else history.replaceState(null, '', url);
-  } catch {
-    // Browsers rate-limit history updates. The next update corrects the URL.
-  }
+  recordEntry(url, openReport.query === null ? search.terms.value : '', addsHistoryEntry);
 }
 
 function followUrl(): void {
+  if (isForeignEntry()) clearEntry();
   setReport(parseReportUrl(location));
   if (openReport.query === null) {
-    const { path, ...terms } = parseLocation(location);
-    search.set(terms);
+    const { path, filter, value } = parseLocation(location);
+    search.set({ filter, value: value || getSearchedValue() });
     revealPath(path);
   }
   draw();
@@ -272,8 +280,10 @@ function drawNow(): void {
   drawnAtMs = nowMs;
   const isFading = model.sweep(nowMs);
   if (page.resumed !== null && nowMs - page.resumed.atMs > resumedMs) page.resumed = null;
+  model.isDisconnected = stream.link.state === 'lost';
   render(<App nowMs={nowMs} />, app);
   hideOverlaysIfSignedOut();
+  recoverFocus();
   const { title } = document;
   const wanted = formatTitle();
   if (title !== wanted) document.title = wanted;
@@ -348,7 +358,8 @@ function Tab({ view, label }: TabProps) {
   const alarms =
     view === 'cluster' ? Math.max(model.alarmCount, model.cluster?.alarms.length ?? 0) : 0;
   const onFollow = () => {
-    if (url !== location.pathname + location.search) navigate(url);
+    if (url !== location.pathname + location.search)
+      navigate(url, view === 'tree' ? search.terms.value : '');
   };
   return (
     <Link href={url} isCurrent={getSection() === view} onFollow={onFollow}>

@@ -80,6 +80,8 @@ export class Model {
   /** When `card` arrived. */
   cardAtMs = 0;
   cluster: ClusterFacts | null = null;
+  /** True while the page has no connection, so that `cluster` describes the past. */
+  isDisconnected = false;
   /** Why `cluster` could not be read. */
   statusError: string | null = null;
   /** The alarms of this node alone, which arrive sooner than those in `cluster`. */

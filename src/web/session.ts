@@ -3,8 +3,9 @@ import { compileGlob, type Path } from '../core/paths/index.ts';
 import { isWeightPath } from '../core/services/index.ts';
 import type { SessionFacts } from '../server/api/web/page-types/index.ts';
 import { getSecret, send, setSecret } from './api.ts';
-import { discardDrafts, restoreDrafts } from './editing/drafts.ts';
+import { discardDrafts, drafts, restoreDrafts } from './editing/drafts.ts';
 import { isControlPath } from './paths.ts';
+import { claimEntry, clearEntry, getVisitor, isForeignEntry, setVisitor } from './visits.ts';
 
 /** `cluster` identifies the cluster and its epoch, and is empty until the node has reported them. */
 export const session: {
@@ -15,7 +16,7 @@ export const session: {
   cluster: string;
   hasEtcd: boolean;
 } = {
-  facts: { isEditable: false, name: '', write: [] },
+  facts: { isEditable: false, name: '', identity: '', write: [] },
   account: null,
   needsSecret: false,
   cluster: '',
@@ -74,13 +75,16 @@ export async function fetchTicket(signal: AbortSignal): Promise<string> {
   }
   if (!response.ok) throw new Error(`status ${response.status}`);
   const { ticket, session: facts } = await response.json();
-  if (session.account === null) restoreDrafts(facts.name);
-  else if (session.account !== facts.name) {
+  if (session.account === null) setVisitor(facts.identity);
+  if (session.account === null && !isForeignEntry()) {
+    claimEntry();
+    restoreDrafts(facts.identity);
+  } else if (session.account !== facts.identity) {
     discardPage();
     // A rejection would make the stream retry, and so start a slow reload again.
     return new Promise(() => {});
   }
-  Object.assign(session, { facts, account: facts.name, needsSecret: false });
+  Object.assign(session, { facts, account: facts.identity, needsSecret: false });
   firstTicket.resolve();
   return ticket;
 }
@@ -104,5 +108,16 @@ export function signOut(): void {
 /** Reloads the page without its drafts, to discard all data that the account has read. */
 function discardPage(): void {
   discardDrafts();
+  setVisitor(null);
+  clearEntry();
   location.reload();
 }
+
+// Back may restore a page from before a sign-out, with its secret and data still in memory.
+addEventListener('pageshow', ({ persisted }) => {
+  if (!persisted || session.account === null || session.account === getVisitor()) return;
+  document.body.replaceChildren();
+  drafts.clear();
+  clearEntry();
+  location.reload();
+});

@@ -56,6 +56,7 @@ export class Tree extends Component<TreeProps, TreeState> {
   cursor: { readonly key: string; readonly index: number } | null = null;
   /** True until the selected line, which may not be loaded yet, has been scrolled to. */
   isSeeking = true;
+  sharedEnd = '';
   override state = { top: 0, height: 600 };
 
   override componentDidMount(): void {
@@ -184,6 +185,7 @@ export class Tree extends Component<TreeProps, TreeState> {
   }
 
   render() {
+    this.sharedEnd = this.props.isFlat ? findSharedEnd(this.props.shown) : '';
     const { shown, selected, label } = this.props;
     const { top, height } = this.state;
     const from = Math.max(0, Math.floor(top / lineHeight) - overscanLines);
@@ -310,7 +312,9 @@ export class Tree extends Component<TreeProps, TreeState> {
         <span class={`mark${folder ? (isOpen ? ' open' : ' shut') : ''}`} aria-hidden="true" />
         <span class="name" title={decoded ?? name}>
           <bdi>
-            {decoded ?? name}
+            {this.props.isFlat
+              ? renderResultName(decoded ?? name, this.sharedEnd)
+              : (decoded ?? name)}
             {folder ? '/' : ''}
           </bdi>
         </span>
@@ -319,6 +323,27 @@ export class Tree extends Component<TreeProps, TreeState> {
     );
   }
 }
+
+/** Returns the last names that all of several results have in common, such as `/config/db.json`. */
+function findSharedEnd(lines: readonly VisibleLine[]): string {
+  const paths = lines.filter(({ kind }) => kind === 'line').map(({ path }) => path);
+  let end = paths.length < 2 ? '' : (paths[0] ?? '');
+  for (const path of paths) while (!path.endsWith(end)) end = end.replace(/^\/[^/]*/, '');
+  return end;
+}
+
+/** A narrow list omits the shared end, so that it has room for the part that differs. */
+const renderResultName = (name: string, sharedEnd: string) =>
+  sharedEnd === '' || name === sharedEnd || !name.endsWith(sharedEnd) ? (
+    name
+  ) : (
+    <>
+      {name.slice(0, -sharedEnd.length)}
+      <span class="shared-end">
+        <span>{sharedEnd}</span>
+      </span>
+    </>
+  );
 
 /** Returns the width in pixels that the name column needs for the files among `lines`. */
 export function measureNames(lines: readonly VisibleLine[]): number {

@@ -76,6 +76,15 @@ describe.runIf(hasBrowser)('on a follower', () => {
     await page.click('nav >> text=Locks');
     start(other);
     await page.waitForSelector('nav .badge', { state: 'detached' });
+    await page.click('nav >> text=Cluster');
+    for (const text of ['lost contact with', 'reaches'])
+      await page.waitForSelector(`.timeline li:has-text("${text} ${addresses[other]}")`);
+
+    await page.goto(`https://${webAddresses[other]}/$cluster`);
+    await page.fill('#secret', readSetting('web.yaml', 'secret: '));
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('.timeline li.leader');
+    expect(await page.locator('.timeline li:is(.members, .slot)').allTextContents()).toEqual([]);
   });
 
   test('saves over TLS after the leader has failed', async () => {

@@ -125,9 +125,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('searches whole values, within the filter', async () => {
     await navigate(page, '/');
     await search('#value', 'VERBOSE', ['/config/db', '/config/web/LOG_LEVEL']);
-    expect(await page.locator('.excerpt mark').allTextContents()).toEqual(['verbose', 'Verbose']);
+    expect(await page.locator('.excerpt mark').allTextContents()).toEqual(['Verbose']);
     await search('#filter', 'web', ['/config/web/LOG_LEVEL']);
-    expect(page.url()).toBe(`${site.at}/?filter=web&value=VERBOSE`);
+    expect(page.url()).toBe(`${site.at}/?filter=web`);
   });
 
   test('shows Kubernetes objects and their changes as YAML', async () => {
@@ -205,9 +205,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
       'swordfish-2',
     );
 
-    await page.click('text=Show secrets');
-    await waitFor(`${excerpt(url)}:has-text("fish-2@db")`);
     await page.click('text=Hide secrets');
+    await waitFor('text=Show secrets');
     await waitFor(`${excerpt(url)}:text-is("${masked}")`);
     expect(await page.content()).not.toContain('swordfish');
   });

@@ -2,6 +2,8 @@
 
 export { resetReader } from './connection.ts';
 export { readChangeNotes, readChangeVersions, readHistoryPage } from './history.ts';
+export { writeLargeFile } from './large-file.ts';
+export { findFileAbove } from './new-paths.ts';
 export {
   checkDeletion,
   checkValues,

@@ -5,6 +5,7 @@ import { toBinaryString } from '../../base/index.ts';
 import { loadFromTab, storeInTab } from '../api.ts';
 import { fromBase64, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
+import { getVisitor } from '../visits.ts';
 
 const storageKey = 'doozer-drafts';
 const ownerKey = 'doozer-drafts-owner';
@@ -69,7 +70,11 @@ export function discardDrafts(): void {
 
 /** Stores as many drafts as fit, starting with the smallest. */
 export function storeDrafts(): void {
-  if (owner === null) return;
+  // A page that Back has restored must not store the drafts of an account that has signed out.
+  if (owner === null || owner !== getVisitor()) {
+    for (const draft of drafts.values()) draft.survivesReload = false;
+    return;
+  }
   const stored = changedDrafts()
     .map((draft) => {
       const { path, base, replaced, text } = draft;

@@ -1,13 +1,14 @@
 import { Component, createRef } from 'preact';
 import { errorMessage, formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
-import { RequestError, writeFile } from '../api.ts';
+import { RequestError } from '../api.ts';
 import type { Objection } from '../client/programs.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { formatJson } from '../format.ts';
 import type { CodeEditor } from '../on-demand/code-editor.ts';
-import { isSameBody, readPath } from '../stored.ts';
+import { canWrite } from '../session.ts';
+import { isSameBody, readPath, type Version } from '../stored.ts';
 import {
   describeControlCharacter,
   describeEncoding,
@@ -20,9 +21,12 @@ import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts, storeDrafts } from './drafts.ts';
 import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
 import { TextField } from './text-field.tsx';
+import { writeValue } from './write-value.ts';
 
 /** The delay between the last key and the syntax check. */
 const checkMs = 200;
+/** A file that the account may not read looks like a deleted one. */
+const lostPermission = 'You no longer have permission to change this file.';
 
 type EditorProps = {
   readonly draft: Draft;
@@ -172,16 +176,19 @@ export class Editor extends Component<EditorProps, EditorState> {
       action: overwrites ? 'Overwrite' : isDoubtful ? 'Save anyway' : 'Save',
       isDestructive: overwrites || isDoubtful,
       isWide: true,
-      write: () => this.save(bytes),
+      write: () => this.save(bytes, base),
     });
   }
 
-  /** Returns `null` after a conflict, which it records in the draft. */
-  async save(bytes: Uint8Array): Promise<Saved | null> {
+  /**
+   * Returns `null` after a conflict, which it records in the draft.
+   * @param base The version whose diff the user has seen. The draft's base may have moved since.
+   */
+  async save(bytes: Uint8Array, base: Version): Promise<Saved | null> {
     const { draft } = this;
     try {
-      await this.verifyBase();
-      return toSaved(draft.path, await writeFile(draft.path, bytes, draft.base));
+      await this.verifyBase(base);
+      return toSaved(draft.path, await writeValue(draft.path, bytes, base));
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.outcome === 'unknown') draft.isInDoubt = true;
@@ -201,8 +208,8 @@ export class Editor extends Component<EditorProps, EditorState> {
   }
 
   /** A draft can outlive its cluster, and a new cluster may use the same revision for other contents. */
-  async verifyBase(): Promise<void> {
-    const { base, path } = this.draft;
+  async verifyBase(base: Version): Promise<void> {
+    const { path } = this.draft;
     const { version } = await readPath(path);
     if (version.revision === base.revision && !isSameBody(version.bytes, base.bytes))
       throw new RequestError('conflict', `${path} was changed in the meantime`);
@@ -228,7 +235,9 @@ export class Editor extends Component<EditorProps, EditorState> {
     const verb = replaced.bytes === null ? 'created' : 'changed';
     const what =
       base.bytes === null
-        ? 'The file was deleted while you were editing. Saving creates it again.'
+        ? canWrite(path)
+          ? 'The file was deleted while you were editing. Saving creates it again.'
+          : lostPermission
         : `The file was ${verb} at ${formatRevision(this.draft.path, base.revision)}${base.by === null ? '' : ` by ${base.by}`}. Copy what you need from that change, and review again.`;
     return (
       <div class="conflict">
@@ -265,7 +274,8 @@ export class Editor extends Component<EditorProps, EditorState> {
           {summary}
         </p>
         <p class="message" role="status">
-          {isOutdated && (
+          {!canWrite(path) && replaced === null && lostPermission}
+          {isOutdated && canWrite(path) && (
             <>
               The file was {card.file === null ? 'deleted' : 'changed'} since you opened it.{' '}
               <button type="button" onClick={this.showOtherChange}>

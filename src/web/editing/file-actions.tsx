@@ -2,7 +2,7 @@
 import { formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
-import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
+import { callApi, deleteFile, RequestError } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatEtcdKey, formatEtcdName, formatPath } from '../etcd-keys.ts';
 import { formatCount } from '../format.ts';
@@ -21,6 +21,7 @@ import { writeOnce } from './first-attempt.ts';
 import { checkNewPath, parseTypedPath, renderPathField } from './new-paths.tsx';
 import { renameDirectory, renameFile } from './rename.tsx';
 import { checkDocument, checkSyntax, renderSyntaxWarning, unchecked } from './syntax.tsx';
+import { fitsInTransaction, writeValue } from './write-value.ts';
 
 /** How actions affect the page: `go` opens a path, `navigate` a URL, and `redraw` shows a new draft at once. */
 export type Page = {
@@ -115,7 +116,7 @@ async function confirmUpload(
     isDestructive: error !== null,
     isWide: text !== null,
     write: async () =>
-      toSaved(path, (await writeOnce(path, bytes, writeFile(path, bytes, base))).revision),
+      toSaved(path, (await writeOnce(path, bytes, writeValue(path, bytes, base))).revision),
   });
   return isSaved;
 }
@@ -161,10 +162,9 @@ async function create(directory: string, isEtcdKey: boolean, { go }: Page): Prom
 function describeDeletion(path: string, { bytes, lease }: Version & { bytes: Uint8Array }) {
   if (isExpiry(lease)) return 'The file has a TTL, which it would lose if you restored it.';
   if (lease !== 0) return 'The file is attached to a lease, so a running program may depend on it.';
-  // The size of a guarded write includes the path twice.
-  return bytes.length + 2 * path.length > limits.transactionBytesMax
-    ? 'The file is too large to restore from this page. Download it first if you may need it again.'
-    : 'You can restore it for as long as the history has this deletion.';
+  return fitsInTransaction(path, bytes)
+    ? 'You can restore it for as long as the history has this deletion.'
+    : 'The file is too large to restore from this page. Download it first if you may need it again.';
 }
 
 const confirmWithPrograms = async (path: string): Promise<boolean> =>

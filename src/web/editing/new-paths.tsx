@@ -2,6 +2,7 @@
 import { displayedEtcdKeyToPath } from '../../core/paths/index.ts';
 import { RequestError } from '../api.ts';
 import { formatPath } from '../etcd-keys.ts';
+import { loadOperations } from '../load-operations.ts';
 import { isControlPath, isPath } from '../paths.ts';
 import { canWrite } from '../session.ts';
 import { readPath } from '../stored.ts';
@@ -34,6 +35,8 @@ export function parseTypedPath(typed: string, isEtcdKey: boolean): string {
   if (isEtcdKey) return displayedEtcdKeyToPath(text);
   if (!isPath(text))
     throw reject('A path starts with a slash, and has only letters, digits and . - _ : @ + = ~ ,');
+  if (/\/\.\.?(\/|$)/.test(text))
+    throw reject('A name cannot be . or .., because a browser cannot open such a path');
   if (isControlPath(text)) throw reject('The web view cannot change files under /ctl');
   return text;
 }
@@ -44,5 +47,7 @@ export async function checkNewPath(path: string) {
   const { version, below } = await readPath(path);
   if (version.bytes !== null) throw reject(`${formatPath(path)} already exists`);
   if (below.count > 0) throw reject(`${path} is a directory`);
+  const above = await (await loadOperations()).findFileAbove(path);
+  if (above !== null) throw reject(`${formatPath(above)} is a file, so nothing can be below it`);
   return version;
 }

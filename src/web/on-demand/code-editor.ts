@@ -79,6 +79,16 @@ function findErrorNode(state: EditorState): number | null {
   return null;
 }
 
+/** Chromium would give the new text a `style` attribute, which the content security policy forbids. */
+function replaceSelection({ data, inputType }: InputEvent, view: EditorView): boolean {
+  if (inputType !== 'insertText' || data === null || view.state.selection.main.empty) return false;
+  view.dispatch(view.state.replaceSelection(data), {
+    scrollIntoView: true,
+    userEvent: 'input.type',
+  });
+  return true;
+}
+
 type CodeEditorOptions = {
   /** Its lines must end in LF. */
   readonly text: string;
@@ -107,6 +117,7 @@ export class CodeEditor {
         keymap.of(keys),
         syntaxHighlighting(highlighting),
         theme,
+        EditorView.domEventHandlers({ beforeinput: replaceSelection }),
         this.#language.of([]),
         this.#validity.of([]),
         EditorView.contentAttributes.of({ id: 'editor', tabindex: '0', 'aria-label': label }),

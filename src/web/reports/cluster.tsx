@@ -33,11 +33,18 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
       <Alarms model={model} />
       <section class="members" aria-label="Members">
         <h2>Members</h2>
-        <p>
-          {describeLeader(model, nowMs)} {renderVerdict(cluster.judgement)}
-          {cluster.changePending ? ' A membership change is in progress.' : ''}
-          {cluster.alarms.length === 0 && ' No alarms.'}
-        </p>
+        {model.isDisconnected ? (
+          <p>
+            The state of the cluster is <b class="verdict">unknown</b>, because this node does not
+            respond. These were its members.
+          </p>
+        ) : (
+          <p>
+            {describeLeader(model, nowMs)} {renderVerdict(cluster.judgement)}
+            {cluster.changePending ? ' A membership change is in progress.' : ''}
+            {cluster.alarms.length === 0 && ' No alarms.'}
+          </p>
+        )}
         <Members model={model} nowMs={nowMs} />
       </section>
       <div class="cards">
@@ -144,7 +151,10 @@ function Members({ model, nowMs }: MembersProps) {
         <tbody>
           {rows.map((row) =>
             'address' in row
-              ? renderMember(row, row.id === welcome?.node)
+              ? renderMember(
+                  model.isDisconnected ? { ...row, lagEntries: null, silentMs: null } : row,
+                  row.id === welcome?.node,
+                )
               : renderEmptySlot(row.slot),
           )}
           {[...ghosts.values()].map(({ member, atMs }) => (
@@ -256,4 +266,6 @@ function Events({ model, nowMs }: EventsProps) {
 }
 
 const getEventLabel = ({ what }: TimelineEntry): string =>
-  ({ leader: 'election', members: 'member', slot: 'slot', alarm: 'alarm' })[what];
+  ({ leader: 'election', contact: 'contact', members: 'member', slot: 'slot', alarm: 'alarm' })[
+    what
+  ];

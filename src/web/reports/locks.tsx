@@ -5,7 +5,7 @@ import { confirmAction } from '../editing/confirm.tsx';
 import { formatEtcdKey } from '../etcd-keys.ts';
 import { formatNumber } from '../format.ts';
 import { baseName, toUrl } from '../paths.ts';
-import { canWrite } from '../session.ts';
+import { canWrite, isRestricted } from '../session.ts';
 import { lockLists, renderTimeLeft } from './leases.tsx';
 import { LockProgram } from './lock-program.tsx';
 import {
@@ -125,7 +125,9 @@ export const renderLocks = (context: PageContext, report: ReportOf<'locks'> | nu
   renderPage(context, report?.page, {
     label: 'Locks',
     identify: ({ id }) => id,
-    empty: (
+    empty: isRestricted() ? (
+      'You can see no lock. Those that you may not read are not listed.'
+    ) : (
       <>
         No lock is held. Try <code>doozer lock deploy -- sleep 60</code>.
       </>
@@ -180,7 +182,7 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
     renderPage(context, report?.page, {
       label: 'Queue',
       identify: ({ path }) => path,
-      empty: 'This lock is free.',
+      empty: `This lock is free${isRestricted() ? ', or you may not read it' : ''}.`,
       columns: [
         {
           title: 'client',

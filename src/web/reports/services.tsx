@@ -2,6 +2,7 @@
 
 import { formatNumber } from '../format.ts';
 import { toUrl } from '../paths.ts';
+import { isRestricted } from '../session.ts';
 import {
   formatAge,
   type PageContext,
@@ -55,7 +56,9 @@ export function renderServices(context: PageContext, report: ReportOf<'services'
       label: 'Services',
       identify: ({ name }) => `/service/${name}`,
       isBad,
-      empty: (
+      empty: isRestricted() ? (
+        'There are no services that you may read.'
+      ) : (
         <>
           No service is registered. Try <code>doozer register web 127.0.0.1:8080</code>.
         </>
@@ -139,7 +142,9 @@ export const renderRoutes = (context: PageContext, report: ReportOf<'routes'> | 
     label: 'Routes',
     identify: ({ path, prefix }) => path + prefix,
     isBad,
-    empty: (
+    empty: isRestricted() ? (
+      'There are no routes that you may read.'
+    ) : (
       <>
         There are no routes. Try <code>doozer route shop.example web</code>.
       </>

@@ -2,6 +2,7 @@
 import { defaultWeight, weightFile, weightMax } from '../../core/services/index.ts';
 import { deleteFile, RequestError, writeFile } from '../api.ts';
 import { confirmAction } from '../editing/confirm.tsx';
+import { writeOnce } from '../editing/first-attempt.ts';
 import { canWrite } from '../session.ts';
 import { renderAction } from './report-parts.tsx';
 import type { InstanceRow, ServiceRow } from './types.ts';
@@ -16,8 +17,12 @@ async function setWeight(
 ): Promise<string> {
   const path = weightFile(name, instance.id);
   const expected = { revision: instance.weightRevision };
-  if (weight === defaultWeight) await deleteFile(path, expected);
-  else await writeFile(path, String(weight), expected);
+  const bytes = weight === defaultWeight ? null : new TextEncoder().encode(String(weight));
+  await writeOnce(
+    path,
+    bytes,
+    bytes === null ? deleteFile(path, expected) : writeFile(path, bytes, expected),
+  );
   const result = weight === 0 ? 'is out of rotation' : `has weight ${weight}`;
   return `${name}/${instance.id} ${result}.`;
 }

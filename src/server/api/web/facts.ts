@@ -56,7 +56,11 @@ export const isUrgentChange = (a: LiveStatus, b: LiveStatus): boolean =>
 /** Every election passes through these states, and the timeline already records elections. */
 const electionAlarms: readonly string[] = ['no-leader', 'catching-up'];
 
-export function toClusterObservation(status: NodeStatus, health: NodeHealth): ClusterObservation {
+export function toClusterObservation(
+  status: NodeStatus,
+  health: NodeHealth,
+  timeoutScale: number,
+): ClusterObservation {
   const { membership, raft } = status;
   const members = listMembers(membership).map((id) => {
     const part = isVoter(membership, id) ? 'voter' : toSpareKind(membership.parked.includes(id));
@@ -64,7 +68,25 @@ export function toClusterObservation(status: NodeStatus, health: NodeHealth): Cl
   });
   const holderBySlot = new Map<string, string>(health.emptySlots.map((slot) => [slot, '']));
   for (const { id, slot } of health.members) if (slot !== null) holderBySlot.set(slot, id);
+  const isLeader = raft.leader === status.id;
+  const silentMsMax = reachableWithinMs * timeoutScale;
+  // Only the leader exchanges messages with every member, and only voters stay linked to each other.
+  const contacts = status.peers
+    .filter(
+      ({ id }) =>
+        isLeader ||
+        id === raft.leader ||
+        (isVoter(membership, id) && isVoter(membership, status.id)),
+    )
+    .map(
+      ({ id, isLinked, silentMs }) =>
+        [id, isLinked && !(isLeader && (silentMs ?? 0) >= silentMsMax)] as const,
+    );
   return {
+    self: status.id,
+    isCurrent:
+      raft.leader !== null && !health.alarms.some(({ name }) => electionAlarms.includes(name)),
+    isReachableById: new Map(contacts),
     leader: raft.leader,
     term: raft.term,
     members: new Map(members),

@@ -283,7 +283,7 @@ export class LiveView {
     const nodeHealth = health();
 
     const messages: string[] = [];
-    if (this.#timeline.observe(toClusterObservation(status, nodeHealth), atMs))
+    if (this.#timeline.observe(toClusterObservation(status, nodeHealth, node.timeoutScale), atMs))
       messages.push(this.#encodeTimeline(atMs));
     if (isSampled) {
       this.#sampledAtMs = atMs;

@@ -166,7 +166,7 @@ export type FileCard = {
 
 export type TimelineEntry = {
   readonly n: number;
-  readonly what: 'leader' | 'members' | 'slot' | 'alarm';
+  readonly what: 'leader' | 'contact' | 'members' | 'slot' | 'alarm';
   readonly text: string;
   readonly agoMs: number;
 };

@@ -3,6 +3,12 @@ import type { TimelineEntry } from './messages.ts';
 
 /** The cluster state whose changes the timeline records. */
 export type ClusterObservation = {
+  /** This node's id. */
+  readonly self: string;
+  /** False while the node may still be applying entries from before its start. */
+  readonly isCurrent: boolean;
+  /** Whether each member responds, for those that this node expects to hear from. */
+  readonly isReachableById: ReadonlyMap<string, boolean>;
   readonly leader: string | null;
   readonly term: number;
   /** Keyed by node id. */
@@ -23,6 +29,11 @@ export class Timeline {
   readonly #entries: RecordedEntry[] = [];
   #lastObservation: ClusterObservation | null = null;
   #sequence = 0;
+  #hasBeenCurrent = false;
+  /** The last leader that this node knew. */
+  #reign: { readonly leader: string; readonly term: number } | null = null;
+  /** The members whose loss was recorded, and whose return was not. */
+  readonly #lostIds = new Set<string>();
 
   constructor(nowMs: number) {
     this.#startedAtMs = nowMs;
@@ -33,14 +44,16 @@ export class Timeline {
     const before = this.#lastObservation;
     const count = this.#sequence;
     this.#lastObservation = observation;
-    if (before === null) {
-      if (observation.leader !== null)
-        this.#record('leader', formatLeader(observation, observation.leader), nowMs);
-      return this.#sequence > count;
+    const wasCurrent = this.#hasBeenCurrent;
+    this.#hasBeenCurrent ||= observation.isCurrent;
+    this.#diffLeader(observation, nowMs);
+    if (before === null) return this.#sequence > count;
+    // A starting node replays old changes, whose time it does not know.
+    if (wasCurrent) {
+      this.#diffContacts(before, observation, nowMs);
+      this.#diffMembers(before, observation, nowMs);
+      this.#diffSlots(before, observation, nowMs);
     }
-    this.#diffLeader(before, observation, nowMs);
-    this.#diffMembers(before, observation, nowMs);
-    this.#diffSlots(before, observation, nowMs);
     for (const name of observation.alarms) {
       if (!before.alarms.includes(name)) this.#record('alarm', `alarm ${name} raised`, nowMs);
     }
@@ -61,20 +74,31 @@ export class Timeline {
     return Math.round(nowMs - this.#startedAtMs);
   }
 
-  #diffLeader(
-    before: ClusterObservation,
-    { leader, term, ...rest }: ClusterObservation,
-    nowMs: number,
-  ): void {
-    if (leader === before.leader && (leader === null || term === before.term)) return;
-    if (leader === null) {
-      this.#record(
-        'leader',
-        `${formatMember(before, before.leader ?? '')} is no longer the leader`,
-        nowMs,
-      );
-    } else {
-      this.#record('leader', formatLeader({ leader, term, ...rest }, leader), nowMs);
+  #diffLeader(observation: ClusterObservation, nowMs: number): void {
+    const { leader, self, term } = observation;
+    const reign = this.#reign;
+    if (leader !== null) {
+      if (reign?.leader === leader && reign.term === term) return;
+      this.#reign = { leader, term };
+      this.#record('leader', formatLeader(observation, leader), nowMs);
+    } else if (reign !== null && (reign.leader === self || term > reign.term)) {
+      // Within a term, a follower that knows no leader has only lost contact.
+      this.#reign = null;
+      const member = formatMember(observation, reign.leader);
+      this.#record('leader', `${member} is no longer the leader`, nowMs);
+    }
+  }
+
+  #diffContacts(before: ClusterObservation, observation: ClusterObservation, nowMs: number): void {
+    for (const id of this.#lostIds) if (!observation.members.has(id)) this.#lostIds.delete(id);
+    for (const [id, isReachable] of observation.isReachableById) {
+      const member = formatMember(observation, id);
+      if (isReachable && this.#lostIds.delete(id))
+        this.#record('contact', `this node reaches ${member} again`, nowMs);
+      else if (!isReachable && before.isReachableById.get(id) && !this.#lostIds.has(id)) {
+        this.#lostIds.add(id);
+        this.#record('contact', `this node lost contact with ${member}`, nowMs);
+      }
     }
   }
 

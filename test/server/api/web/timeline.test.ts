@@ -4,6 +4,9 @@ import { SampleRing } from '../../../../src/server/api/web/samples.ts';
 import { type ClusterObservation, Timeline } from '../../../../src/server/api/web/timeline.ts';
 
 const initial: ClusterObservation = {
+  self: 'BBBB2222',
+  isCurrent: true,
+  isReachableById: new Map([['AAAA1111', true]]),
   leader: 'AAAA1111',
   term: 3,
   members: new Map([
@@ -68,6 +71,28 @@ test('records the replacement of a voter and a leader change', () => {
       .map(({ agoMs }) => agoMs)
       .at(0),
   ).toBe(10_000);
+});
+
+function listEvents(...changes: Partial<ClusterObservation>[]): string[] {
+  const timeline = new Timeline(0);
+  for (const change of changes) timeline.observe({ ...initial, ...change }, 0);
+  return timeline.entries(0).map(({ text }) => text);
+}
+const elected = 'a:1 (AAAA) is the leader in term 3';
+
+test('does not record the old changes that a starting node applies', () => {
+  const starting = { isCurrent: false, leader: null, holderBySlot: new Map() };
+  const old = new Map([['CCCC3333', { part: 'voter', address: 'c:1' }]]);
+  expect(listEvents({ ...starting, members: old }, starting, {}, {})).toEqual([elected]);
+});
+
+test('records no change of leader after a follower has only lost contact', () => {
+  const lost = { leader: null, isReachableById: new Map([['AAAA1111', false]]) };
+  expect(listEvents({}, lost, lost, {})).toEqual([
+    elected,
+    'this node lost contact with a:1 (AAAA)',
+    'this node reaches a:1 (AAAA) again',
+  ]);
 });
 
 test('retains only the latest entries', () => {

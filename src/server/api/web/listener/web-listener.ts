@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type HistogramView, isVoter } from '../../../../base/index.ts';
 import {
+  accessDirectory,
   baseName,
   joinPath,
   parentPath,
@@ -322,7 +323,15 @@ export class WebListener {
 
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
     const writable = permissions.scope()?.writableGlobs ?? null;
-    const session = toSessionFacts(this.#consoleApi !== null, permissions.name, writable);
+    const { account, name } = permissions;
+    const file =
+      account && this.#deps.server.node.view().files.get(joinPath(accessDirectory, name));
+    const session = toSessionFacts(
+      this.#consoleApi !== null,
+      name,
+      file?.created ?? null,
+      writable,
+    );
     const text = `${JSON.stringify({ ticket: this.#tickets.issueSingleUseTicket(permissions), session })}\n`;
     sendText(response, 200, text, 'application/json');
   }

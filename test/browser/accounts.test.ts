@@ -1,0 +1,97 @@
+// @slow
+// What the web view shows an account about its own permissions, and about the tab's earlier users.
+import type { Page } from 'playwright-core';
+import { describe, expect, test } from 'vitest';
+import { accessFile } from '../server/api/rpc/support/accounts.ts';
+import { Chromium, hasBrowser } from './support/browser.ts';
+import { navigate, TestConsole } from './support/console.ts';
+
+const chromium = new Chromium();
+const site = new TestConsole(chromium);
+
+const press = (page: Page, label: string) => page.click(`#app button:text-is("${label}")`);
+const allow = (secret: string, glob: string) =>
+  site.client.set(`/ctl/access/${secret.split('.')[0]}`, accessFile({ write: [glob] }, secret));
+
+async function signIn(page: Page, secret: string): Promise<void> {
+  await page.fill('#secret', secret);
+  await page.keyboard.press('Enter');
+  await page.waitForSelector(`.account b:text-is("${secret.split('.')[0]}")`);
+}
+
+async function startDraft(secret: string): Promise<Page> {
+  await allow(secret, '/pay/**');
+  await site.client.set('/pay/salaries', 'ann earns 100');
+  const page = await site.open('/pay/salaries/', secret);
+  page.on('dialog', (dialog) => void dialog.accept());
+  await press(page, 'Edit');
+  await page.waitForSelector('#editor:focus');
+  await page.keyboard.type('!');
+  return page;
+}
+
+describe.runIf(hasBrowser)('the console', () => {
+  chromium.runForTests();
+  site.runForTests();
+
+  test('shows the next account no search and no path, even after Back', async () => {
+    await allow('bob.one', '/team/**');
+    await site.client.set('/private/password', 'hunter2');
+    const page = await site.open('/private/');
+    await page.fill('#value', 'hunter2');
+    await page.click('.results [data-path="/private/password"]');
+    await page.reload();
+    await page.waitForSelector('.results [data-path="/private/password"]');
+    expect(page.url()).toBe(`${site.at}/private/password/`);
+    await page.goto(`${site.at}/private/password/?filter=private`);
+    await press(page, 'Sign out');
+    await signIn(page, 'bob.one');
+    for (let i = 0; i < 3; i++) {
+      if (i > 0) await page.goBack();
+      await page.waitForSelector('#revision');
+      await expect.poll(() => page.url()).toBe(`${site.at}/`);
+      await expect.poll(() => page.inputValue('#value')).toBe('');
+      await expect.poll(() => page.content()).not.toMatch(/hunter2|private/);
+    }
+  });
+
+  test('empties a page that the browser restores after a sign-out', async () => {
+    await site.client.set('/restored', 'a private value');
+    const page = await site.open('/restored/');
+    await page.waitForSelector('.body');
+    // The automated browser has no back/forward cache, so this imitates its event.
+    const text = await page.evaluate(() => {
+      sessionStorage.clear();
+      dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true }));
+      return document.body.textContent;
+    });
+    expect(text).toBe('');
+    await page.waitForSelector('#secret');
+    expect(await page.evaluate(() => sessionStorage.length)).toBe(0);
+  });
+
+  test.each([false, true])(
+    'gives no draft to a new account of the same name (reload: %s)',
+    async (isReloaded) => {
+      const page = await startDraft('ann.one');
+      await site.client.delete('/ctl/access/ann', -1);
+      await page.waitForSelector('#secret');
+      if (isReloaded) await page.reload();
+      await allow('ann.two', '/team/**');
+      await signIn(page, 'ann.two');
+      expect(await page.locator('.editor, .unsaved').count()).toBe(0);
+      expect(await page.content()).not.toContain('salaries');
+      expect(await page.evaluate(() => sessionStorage.getItem('doozer-drafts'))).toBe(null);
+    },
+  );
+
+  test('does not call a hidden file deleted, or a hidden lock free', async () => {
+    const page = await startDraft('cy.one');
+    await allow('cy.one', '/team/**');
+    await page.waitForSelector('.editor :text("You no longer have permission")');
+    expect(await page.textContent('.editor')).not.toContain('deleted');
+    await site.client.lock('/hidden-lock', { lengthMs: 600_000 });
+    await navigate(page, '/$locks/');
+    await page.waitForSelector('text=You can see no lock.');
+  });
+});
