@@ -31,6 +31,7 @@ import {
 } from './arguments/options.ts';
 import { completePurpose } from './arguments/purpose.ts';
 import { bindMethods } from './bind-methods.ts';
+import { surveyPrograms } from './config/survey.ts';
 import { UsageTotals } from './data/usage-totals.ts';
 import type { Requests } from './transport/requests.ts';
 import type { ReplyTo, RequestFields } from './transport/retry.ts';
@@ -127,24 +128,7 @@ export class Admin {
     query: ConfigQuery & { readonly hopsLeft?: number },
     options: CallOptions = {},
   ): Promise<ConfigSurvey> {
-    const { hopsLeft = null, isForLeases, isOffer, revision, waitMs } = query;
-    const files = query.files.map(({ body, path }) => ({ path, body: body && copyBody(body) }));
-    const request = {
-      kind: 'surveyConfig',
-      files,
-      isOffer,
-      revision,
-      waitMs,
-      hopsLeft,
-      isForLeases,
-    } as const;
-    const { programs, replicas, unchecked } = await this.#requests.send(
-      'Cannot query the programs',
-      request,
-      captureOptions(options, callRules),
-      { defaultTimeoutMs: waitMs + 2 * this.#requests.defaultTimeoutMs },
-    );
-    return hopsLeft === null ? { programs, unchecked } : { programs, unchecked, replicas };
+    return surveyPrograms(this.#requests, query, captureOptions(options, callRules));
   }
 
   /**

@@ -11,9 +11,17 @@ export { captureOptions, checkOptionNames } from './arguments/options.ts';
 export type { TtlOptions } from './arguments/ttl.ts';
 export type { DeleteOptions, SetOptions } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
-export type { Config, ConfigOptions, ConfigStatus } from './config/config.ts';
+export {
+  type AppliedConfig,
+  type ApplyConfigOptions,
+  RejectedConfigError,
+} from './config/apply.ts';
+export type { Config, ConfigStatus } from './config/config.ts';
+export type { Configs } from './config/many/configs.ts';
+export type { ConfigsChange } from './config/many/live-documents.ts';
 export { setPromiseGuard } from './config/promise-guard.ts';
 export { InvalidValueError, type Schema } from './config/schema.ts';
+export type { ConfigOptions } from './config/start.ts';
 export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
 export type { ListingOrEvent } from './data/changes.ts';
 export { streamChanges, walkTogether } from './data/changes.ts';

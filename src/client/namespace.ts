@@ -1,4 +1,4 @@
-import { ClusterError, noLease } from '../base/index.ts';
+import { noLease } from '../base/index.ts';
 import type { NativeFile } from '../protocol/native/index.ts';
 import {
   checkFunction,
@@ -12,14 +12,12 @@ import {
   callRules,
   campaignRules,
   captureOptions,
-  configRules,
   createRules,
   deleteTreeRules,
   grantRules,
   leadRules,
   leaseRules,
   listRules,
-  lockRules,
   loopRules,
   readRules,
   watchRules,
@@ -36,9 +34,12 @@ import {
 } from './arguments/write-arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { ClientComponents } from './components.ts';
-import { type Config, type ConfigOptions, openConfig } from './config/config.ts';
+import { type AppliedConfig, type ApplyConfigOptions, applyConfig } from './config/apply.ts';
+import { type Config, openConfig } from './config/config.ts';
+import { type Configs, openConfigs } from './config/many/configs.ts';
 import { validateJson } from './config/run-schema.ts';
-import { isSchema, type Schema, separateSchema } from './config/schema.ts';
+import { type Schema, separateSchema } from './config/schema.ts';
+import type { ConfigDeps, ConfigOptions } from './config/start.ts';
 import { type Event, FileContent, WalkedFile, withLeftMs } from './data/bodies.ts';
 import { cancellableIterator } from './data/cancellable-iterator.ts';
 import { registerChangesSource } from './data/changes.ts';
@@ -50,15 +51,14 @@ import {
   type Decision,
   del,
   type Operation,
-  type OperationOf,
   put,
   type Transaction,
   toDecision,
-  when,
 } from './data/transaction.ts';
 import { deleteTree, rootDeletionError } from './data/tree-deletion.ts';
 import { type Updater, updateFile } from './data/update.ts';
 import { Watches } from './data/watch.ts';
+import { writeIfRevision } from './data/write-if-revision.ts';
 import {
   type Lease,
   type LeaseOptions,
@@ -93,6 +93,7 @@ import {
   acquireLock,
   acquirePermit,
   acquireReadWriteLock,
+  captureLockOptions,
   checkPermits,
   type LockOptions,
   runWithLock,
@@ -308,12 +309,8 @@ export class Namespace {
       return this.#setWithTtl({ action, path, bytes, guard, ifRevision, ttlMs }, options);
     if (ifRevision !== null) {
       const { lease, ...bounds } = options;
-      return this.#writeIfRevision(
-        action,
-        ifRevision,
-        put(path, bytes, lease === undefined ? {} : { lease }),
-        bounds,
-      );
+      const operation = put(path, bytes, lease === undefined ? {} : { lease });
+      return writeIfRevision(this, action, ifRevision, operation, bounds);
     }
     const sizeBytes = estimateWriteSize(action, path, bytes);
     const lease = toLiveLeaseId(action, options.lease);
@@ -333,7 +330,7 @@ export class Namespace {
     const absolute = this.#prefix.prepend(path);
     const send = async (): Promise<number> => {
       if (ifRevision !== null)
-        return this.#writeIfRevision(action, ifRevision, put(path, body, { ttlMs }), options);
+        return writeIfRevision(this, action, ifRevision, put(path, body, { ttlMs }), options);
       const request = {
         kind: 'set',
         path: absolute,
@@ -423,7 +420,7 @@ export class Namespace {
       terms as DeleteOptions,
       more as CallOptions,
     ]);
-    if (ifRevision !== null) return this.#writeIfRevision(action, ifRevision, del(path), options);
+    if (ifRevision !== null) return writeIfRevision(this, action, ifRevision, del(path), options);
     const request = { kind: 'delete', path: this.#prefix.prepend(path), rev: guard } as const;
     return (await this.#sendWrite(action, request, options)).revision;
   }
@@ -448,26 +445,6 @@ export class Namespace {
     if (path === '/' && captured.guard === undefined && !/.\/$/.test(absolute))
       throw rootDeletionError(absolute);
     return this.#requests.pendingWork.track(() => deleteTree(this.#components, absolute, captured));
-  }
-
-  /**
-   * Applies `operation` if the file was last written at `revision`. A guard would also accept a
-   * missing file.
-   */
-  async #writeIfRevision(
-    action: string,
-    revision: number,
-    operation: OperationOf<'set' | 'delete'>,
-    options: CallOptions,
-  ): Promise<number> {
-    const { path } = operation;
-    const compares = [when.changed(path, '=', revision)];
-    const { revision: at, succeeded } = await this.transact(
-      { compares, ifTrue: [operation] },
-      options,
-    );
-    if (succeeded) return at;
-    throw new ClusterError('ERR_REV_MISMATCH', `${action}: it is not at revision ${revision}`);
   }
 
   /**
@@ -1072,46 +1049,63 @@ export class Namespace {
   /**
    * Reads a configuration, validates it with `schema`, and keeps it current. `path` is a document
    * whose name ends in .json, .jsonc, .yaml, .yml or .toml, or a directory with a file for each
-   * setting. A directory's files are converted to the types of the schema.
+   * setting. A directory's files are converted to the types that the schema declares.
    * Waits for the cluster, unless you pass a timeout.
    *
    * @example
    * const config = await client.config('/config/shop.yaml', z.object({ port: z.number() }));
    * server.listen(config.value.port);
    *
-   * @throws InvalidValueError if the first value is invalid; ERR_ACCESS_DENIED.
+   * @throws InvalidValueError if the first value is invalid; TypeError for a directory if the schema
+   * declares no types; ERR_ACCESS_DENIED.
    */
   async config<Value>(
     path: string,
     schema: Schema<Value>,
     options: ConfigOptions = {},
   ): Promise<Config<Value>> {
-    const captured = captureOptions(options, configRules);
-    const action = `Cannot read the configuration ${checkString(path, 'path')}`;
-    if (path === '') throw new TypeError(`${action}: the path is empty; use "/" for the root`);
-    if (/[*?]/.test(path))
-      throw new TypeError(`${action}: pass a document or a directory, not a glob`);
-    if (!isSchema(schema))
-      throw new TypeError(
-        `${action}: pass a Standard Schema, such as z.object({ port: z.number() })`,
-      );
-    if (captured.onError !== undefined) checkFunction(captured.onError, 'onError option');
-    if (
-      captured.cacheFile !== undefined &&
-      checkString(captured.cacheFile, 'cacheFile option') === ''
-    )
-      throw new TypeError(`${action}: the cacheFile option is empty`);
+    return openConfig(this.#createConfigDeps(), path, schema, options);
+  }
+
+  /**
+   * Like `config`, for all documents that match a glob with one `*`. Each is validated on its own, so an
+   * invalid one affects neither the others nor the start.
+   *
+   * @example
+   * const tenants = await client.configs('/tenants/*.yaml', z.object({ perSecond: z.number() }));
+   * console.log(tenants.get('acme')?.perSecond);
+   *
+   * @throws InvalidValueError if more than 100,000 documents match; ERR_BAD_GLOB; ERR_ACCESS_DENIED.
+   */
+  async configs<Value>(
+    glob: string,
+    schema: Schema<Value>,
+    options: ConfigOptions = {},
+  ): Promise<Configs<Value>> {
+    return openConfigs(this.#createConfigDeps(), glob, schema, options);
+  }
+
+  /**
+   * Offers a document to the running programs that follow it, and writes it if they all accept it. It keeps
+   * the document's lease or expiry.
+   *
+   * @example
+   * const { revision } = await client.applyConfig('/tenants/acme.yaml', 'perSecond: 50');
+   *
+   * @throws RejectedConfigError; InvalidValueError for a syntax error; ERR_REV_MISMATCH; ERR_ACCESS_DENIED.
+   */
+  applyConfig(
+    path: string,
+    text: string | Uint8Array,
+    options: ApplyConfigOptions = {},
+  ): Promise<AppliedConfig> {
+    const deps = { client: this, prefix: this.#prefix, requests: this.#requests };
+    return applyConfig(deps, { path, text }, options);
+  }
+
+  #createConfigDeps(): ConfigDeps {
     const { privateFiles, processId } = this.#components;
-    const deps = {
-      ...this.#requests.deps,
-      client: this,
-      prefix: this.#prefix,
-      privateFiles,
-      processId,
-    };
-    return this.#withTimeout(action, captured, (bounds) =>
-      openConfig(deps, { path, schema }, captured, bounds),
-    );
+    return { ...this.#requests.deps, client: this, prefix: this.#prefix, privateFiles, processId };
   }
 
   #withTimeout<T>(
@@ -1121,13 +1115,4 @@ export class Namespace {
   ): Promise<T> {
     return withTimeout(this.#requests.deps.clock, action, options, wait);
   }
-}
-
-/**
- * Validates and copies the options of a lock. The body is copied too, because it is written only
- * after the lease is granted.
- */
-function captureLockOptions(options: LockOptions): LockOptions {
-  const captured = captureOptions(options, lockRules);
-  return captured.body === undefined ? captured : { ...captured, body: copyBody(captured.body) };
 }

@@ -38,6 +38,9 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
     client.watchTransactions('/a', { from: 1, ...bounds }).next(),
   config: (client, bounds) =>
     client.config('/a.json', { '~standard': { validate: () => ({}) } }, bounds),
+  configs: (client, bounds) =>
+    client.configs('/*.json', { '~standard': { validate: () => ({}) } }, bounds),
+  applyConfig: (client, bounds) => client.applyConfig('/a.json', '{}', bounds),
   follow: (client, bounds) => client.follow('/a', bounds).next(),
   service: (client, bounds) => client.service('a', bounds),
   register: (client, bounds) => client.register('a', { address: '10.0.0.5:80' }, bounds),

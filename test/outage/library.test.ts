@@ -18,6 +18,7 @@ const offlineCalls = [
   ...[
     'ClusterError',
     'InvalidValueError',
+    'RejectedConfigError',
     'errorCodes',
     'parseUri',
     'encodeName',
@@ -62,6 +63,7 @@ async function storeFixtures(cluster: SimulatedCluster) {
   await cluster.bootstrap();
   const { client } = cluster.createClient();
   await client.set(stored.file, '1');
+  await client.set(stored.document, '{}');
   const lease = await client.grant(3_600_000, { keep: false });
   await client.createNumbered(`${stored.election}/`, 'leader', { lease });
   await client.setJson(`/service/${stored.service}/one`, { address: '10.0.0.9:80', static: true });

@@ -102,10 +102,14 @@ describe('the package, installed into an empty project', () => {
       import assert from 'node:assert/strict';
       const files = ['doozer.js', 'doozer.cjs'];
       const copies = await Promise.all(files.map((file) => import('./node_modules/doozer/dist/lib/' + file)));
-      const args = { ClusterError: ['ERR_TIMEOUT', 'late'], InvalidValueError: [[]] };
+      const args = {
+        ClusterError: ['ERR_TIMEOUT', 'late'],
+        InvalidValueError: [[]],
+        RejectedConfigError: ['/a.json', { programs: [], unchecked: [] }],
+      };
       const classes = copies.flatMap((copy) =>
         Object.entries(copy.default ?? copy).filter(([, value]) => value?.prototype instanceof Error));
-      assert.equal(new Set(classes.map(([, type]) => type)).size, 4);
+      assert.equal(new Set(classes.map(([, type]) => type)).size, 6);
       for (const [name, type] of classes) {
         class Own extends type {}
         for (const [otherName, other] of classes)

@@ -1,9 +1,15 @@
-// Limits of the library's `config`, and of the checks that its programs make for `doozer config`.
+// Limits of the library's `config` and `configs`, and of the checks that its programs make for `doozer config`.
 import { kib, mib } from './units.ts';
 
 export const configLimits = {
   /** The files of a directory. Each update validates all of them, in steps that block the program. */
   configFilesMax: 20_000,
+  /** The documents of one call of `configs`. More fail its start. While it runs, further ones are invalid. */
+  configDocumentsMax: 100_000,
+  /** The invalid documents that one call of `configs` names in a survey. It only counts further ones. */
+  configListedDocumentsMax: 200,
+  /** The least time between two writes of the cache of `configs`. */
+  configCacheIntervalMs: 1000,
   /**
    * The values in a document and their characters, with YAML's aliases expanded, and their nesting
    * depth. Every program that follows the document parses it. A document beyond a limit is invalid.

@@ -224,6 +224,10 @@ export const configRules = {
   names: ['onError', 'local', 'cacheFile', ...callOptionNames],
 } as const satisfies OptionRules;
 
+export const applyConfigRules = {
+  names: ['ifRevision', 'waitMs', 'check', 'force', ...callOptionNames],
+} as const satisfies OptionRules;
+
 export const configChangesRules = { names: ['signal', 'skipEqual'] } as const satisfies OptionRules;
 
 export const instanceRules = {

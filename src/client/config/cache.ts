@@ -85,7 +85,7 @@ export class ConfigCache {
   }
 
   /** Warns instead of failing, because the program has its value. */
-  async write({ files }: Snapshot): Promise<void> {
+  async write({ files }: Pick<Snapshot, 'files'>): Promise<void> {
     if (!this.#isWritable) return;
     const encoded = files.map(({ body, path, revision }) => ({
       name: path.slice(this.#ownPath.length),

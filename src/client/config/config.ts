@@ -1,23 +1,30 @@
 // Implements `Namespace.config`.
-import { ClusterError, limits } from '../../base/index.ts';
-import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
-import { checkInteger } from '../arguments/arguments.ts';
-import { callRules, captureOptions, configChangesRules } from '../arguments/options.ts';
-import type { PathPrefix } from '../arguments/path-prefix.ts';
+import { limits } from '../../base/index.ts';
+import { checkString } from '../arguments/arguments.ts';
+import { captureOptions, configChangesRules } from '../arguments/options.ts';
 import { bindMethods } from '../bind-methods.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
-import type { CallDeps } from '../transport/call.ts';
 import { withTimeout } from '../transport/with-timeout.ts';
-import type { EventOptions, PrivateFiles, WaitOptions } from '../types.ts';
+import type { EventOptions, WaitOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
-import { ConfigCache } from './cache.ts';
 import { areEqualValues } from './equal-values.ts';
-import { type ConfigClient, ConfigFeed } from './feed.ts';
-import { LiveConfig, toEndError } from './live-config.ts';
+import { ConfigFeed } from './feed.ts';
+import { LiveConfig } from './live-config.ts';
+import { ConfigReader } from './reader.ts';
 import { ConfigReporter } from './reporter.ts';
 import type { Schema } from './schema.ts';
-import { findRevision, type Snapshot } from './snapshot.ts';
+import { hasSameFiles } from './snapshot.ts';
 import { ConfigSource } from './source.ts';
+import {
+  awaitFirstValue,
+  type ConfigDeps,
+  type ConfigOptions,
+  checkConfigArguments,
+  isFollowing,
+  prepareStart,
+  type StartParts,
+  waitForRevision,
+} from './start.ts';
 
 /** Which version of its configuration a program uses. */
 export type ConfigStatus = {
@@ -60,73 +67,44 @@ export type Config<Value> = {
   readonly waitForRevision: (revision: number, options?: WaitOptions) => Promise<Value>;
 };
 
-/**
- * The options of `Namespace.config`. `timeoutMs` applies to the first read; aborting `signal` later
- * also stops the updates.
- */
-export type ConfigOptions = WaitOptions & {
-  /**
-   * Receives the `InvalidValueError` of each invalid update, and the error that ends the updates.
-   * By default these are process warnings.
-   */
-  readonly onError?: (error: Error) => void;
-  /**
-   * If no majority responds within a second, starts from the connected node's copy, which may be old. For an
-   * account, this works only in the first 10 s of an outage, so use `cacheFile` too.
-   */
-  readonly local?: boolean;
-  /**
-   * A local file in which to keep the last valid configuration, readable only by this user. The program
-   * starts from it if the stored value is invalid, or if the cluster does not respond within two seconds.
-   */
-  readonly cacheFile?: string;
-};
+type ConfigParts<Value> = StartParts & { readonly live: LiveConfig<Value> };
 
-type ConfigDeps = Pick<CallDeps, 'clock' | 'connections' | 'prng'> & {
-  readonly client: ConfigClient;
-  readonly prefix: PathPrefix;
-  readonly privateFiles: PrivateFiles | undefined;
-  readonly processId: string | undefined;
-};
+/** Returns the start of an error's message. @throws TypeError */
+function checkConfigPath(path: string): string {
+  const action = `Cannot read the configuration ${checkString(path, 'path')}`;
+  if (path === '') throw new TypeError(`${action}: the path is empty; use "/" for the root`);
+  if (/[*?]/.test(path))
+    throw new TypeError(
+      `${action}: pass a document or a directory, not a glob; for many documents, use configs`,
+    );
+  return action;
+}
 
-type ConfigParts<Value> = {
-  readonly deps: ConfigDeps;
-  readonly path: string;
-  readonly closing: AbortController;
-  readonly live: LiveConfig<Value>;
-  readonly feed: ConfigFeed<Value>;
-  readonly reporter: ConfigReporter;
-};
+/** Resolves with the first value. */
+export function openConfig<Value>(
+  deps: ConfigDeps,
+  path: string,
+  schema: Schema<Value>,
+  given: ConfigOptions,
+): Promise<Config<Value>> {
+  const action = checkConfigPath(path);
+  const options = checkConfigArguments(action, schema, given);
+  return withTimeout(deps.clock, action, options, (bounds) =>
+    start(deps, { path, schema }, options, bounds),
+  );
+}
 
-/** Resolves with the first value. `bounds` apply to that read only. */
-export async function openConfig<Value>(
+/** `bounds` apply to the first read only. */
+async function start<Value>(
   deps: ConfigDeps,
   { path, schema }: { readonly path: string; readonly schema: Schema<Value> },
   options: ConfigOptions,
   bounds: EventOptions,
 ): Promise<Config<Value>> {
-  const { client, clock, prefix, privateFiles } = deps;
-  const fullPath = prefix.prepend(path).replace(/(?<=.)\/$/, '');
-  const { cacheFile, signal } = options;
-  const getClusterId = (): string | null => deps.connections.clusterId;
-  const cache =
-    cacheFile !== undefined && privateFiles
-      ? new ConfigCache({
-          disk: privateFiles,
-          file: cacheFile,
-          path: fullPath,
-          ownPath: path,
-          getClusterId,
-        })
-      : null;
-  if (cache !== null) await cache.load();
-  const closing = new AbortController();
-  for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
+  const { client, clock, prefix } = deps;
+  const { cache, closing, fullPath, nextTurn } = await prepareStart(deps, path, options, bounds);
   const source = new ConfigSource(path, schema, {
-    nextTurn: async () => {
-      await new Promise<void>((resolve) => clock.soon(resolve));
-      if (closing.signal.aborted) throw toEndError(path, closing.signal);
-    },
+    nextTurn,
     // A local read is never older than the listing, and does not fail without a majority.
     isFile: async (at) =>
       client
@@ -147,86 +125,27 @@ export async function openConfig<Value>(
     onError,
     onSettled: () => reporter.onStateChanged(),
   });
-  const feed = new ConfigFeed({ client, clock, prefix, path, source, live, closing });
+  const reader = new ConfigReader({
+    client,
+    clock,
+    path,
+    glob: source.glob,
+    isOwn: source.isOwn,
+    live,
+    closing,
+    hasSettledOn: (snapshot) => live.settled !== null && hasSameFiles(live.settled, snapshot),
+  });
+  const feed = new ConfigFeed({ client, prefix, path, source, live, reader, closing });
   const reporter: ConfigReporter = new ConfigReporter(deps, {
     path: fullPath,
     processId: deps.processId,
     getState: () => live.state,
     respond: (query) => feed.respond(query),
   });
-  const parts = { deps, path, closing, live, feed, reporter };
-  const starting = new AbortController();
-  forwardAbort(starting, closing.signal);
+  const parts = { deps, path, cache, closing, live, reader, reporter };
   void feed.follow();
-  const explainWait = startFallbacks(parts, options, cache, starting.signal);
-  const isStarted = await live.waitUntil(() => live.current !== null && live.settled !== null);
-  starting.abort();
-  if (!isStarted) {
-    const reason: unknown = closing.signal.reason;
-    const isTimeout = reason instanceof ClusterError && reason.code === 'ERR_TIMEOUT';
-    if (live.failure === null && isTimeout && live.latest?.origin !== 'cluster')
-      throw new ClusterError('ERR_TIMEOUT', `${reason.message}. ${explainWait()}`);
-    throw live.failure ?? toEndError(path, closing.signal);
-  }
-  if (live.settled?.origin !== 'cluster') {
-    const origin = live.settled?.origin === 'cache' ? cacheFile : "one node's copy";
-    warnEachTime(
-      `The cluster does not respond, so ${path} starts from ${origin}, which may be outdated`,
-    );
-  }
-  reporter.start();
-  onAbort(closing.signal, () => reporter.stop());
-  if (closing.signal.aborted) reporter.stop();
+  await awaitFirstValue(parts, options);
   return new OpenConfig(parts);
-}
-
-/**
- * Offers the other sources of a first value in turn, until `signal` is aborted. Returns a function that says why
- * there is no value yet, and what would help.
- */
-function startFallbacks<Value>(
-  { deps: { clock }, feed, live, path }: ConfigParts<Value>,
-  { local, timeoutMs = Number.POSITIVE_INFINITY }: ConfigOptions,
-  cache: ConfigCache | null,
-  signal: AbortSignal,
-): () => string {
-  const after = (delayMs: number, task: () => unknown): void => {
-    void pause(clock, delayMs, signal).then(() => signal.aborted || task());
-  };
-  const offer = (snapshot: Snapshot | null): void => {
-    if (snapshot !== null && !signal.aborted && (live.latest?.origin ?? 'cache') === 'cache')
-      live.accept(snapshot);
-  };
-  const localAfterMs = Math.min(limits.configLocalAfterMs, timeoutMs / 3);
-  let refusal: ClusterError | null = null;
-  after(localAfterMs, async () => {
-    if (live.latest === null) refusal = await feed.findLocalRefusal(localAfterMs, signal);
-  });
-  const explainWait = (): string => {
-    const options = local === true || refusal !== null ? 'cacheFile' : 'local or cacheFile';
-    const advice =
-      cache === null
-        ? `To start during an outage, pass ${options}`
-        : `The cache file ${cache.file} has no usable value`;
-    return refusal === null ? advice : `A local read fails too: ${refusal.message}. ${advice}`;
-  };
-  if (local === true) {
-    after(localAfterMs, () => {
-      // The node's copy must not undo a change that this program has already used.
-      const atLeast = findRevision(cache?.snapshot?.files ?? []);
-      // The watch reports a lasting error.
-      return feed.readLocal(atLeast, signal).then(offer, () => {});
-    });
-  }
-  if (cache !== null)
-    after(Math.min(limits.configCacheAfterMs, (2 * timeoutMs) / 3), () => offer(cache.snapshot));
-  after(limits.configWaitWarningMs, () => {
-    if (live.latest?.origin === 'cluster') return;
-    warnEachTime(
-      `config("${path}") is waiting for the cluster. ${explainWait()}; to fail, pass timeoutMs`,
-    );
-  });
-  return explainWait;
 }
 
 class OpenConfig<Value> {
@@ -246,21 +165,16 @@ class OpenConfig<Value> {
   }
 
   get status(): ConfigStatus {
-    const { closing, live, reporter } = this.#parts;
-    const isFollowing =
-      live.settled?.origin === 'cluster' && live.settled === live.latest && !closing.signal.aborted;
+    const { live } = this.#parts;
     return {
       revision: live.current?.revision ?? 0,
-      isCurrent: isFollowing && live.error === null && reporter.isInContact,
+      isCurrent: isFollowing(this.#parts) && live.error === null,
     };
   }
 
   async waitForRevision(revision: number, options: WaitOptions = {}): Promise<Value> {
-    const { deps, feed, live, path } = this.#parts;
-    const action = `Cannot wait for revision ${checkInteger(revision, 'revision')} of ${path}`;
-    await withTimeout(deps.clock, action, captureOptions(options, callRules), ({ signal }) =>
-      feed.catchUp(revision, signal),
-    );
+    const { live } = this.#parts;
+    await waitForRevision(this.#parts, revision, options);
     if (live.error !== null) throw live.error;
     return this.value;
   }
@@ -283,7 +197,7 @@ class OpenConfig<Value> {
   async *#stream(signal: AbortSignal, skipsEqual: boolean): AsyncGenerator<Value, undefined> {
     const { closing, live } = this.#parts;
     for (let seen: typeof live.current = null; ;) {
-      await live.waitUntil(() => live.current !== seen, signal);
+      await live.waiters.waitUntil(() => live.current !== seen, signal);
       if (signal.aborted) return;
       if (live.failure !== null) throw live.failure;
       if (closing.signal.aborted) return;

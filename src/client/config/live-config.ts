@@ -1,12 +1,12 @@
 // Validates each snapshot of a configuration in turn, and keeps the last valid value.
-import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
-import { offAbort, onAbort } from '../../io/async/index.ts';
-import type { Clock } from '../../io/interfaces/index.ts';
+import { errorMessage } from '../../base/index.ts';
 import type { ConfigState, ConfigVerdict } from '../../protocol/native/index.ts';
 import { warnEachTime } from '../warnings.ts';
 import type { ConfigCache } from './cache.ts';
+import type { LiveState } from './reader.ts';
 import { type ConfigFile, findRevision, hasSameFiles, type Snapshot } from './snapshot.ts';
 import type { ConfigSource } from './source.ts';
+import { Waiters } from './waiters.ts';
 
 type LiveConfigDeps<Value> = {
   readonly path: string;
@@ -18,14 +18,7 @@ type LiveConfigDeps<Value> = {
   readonly onSettled: () => void;
 };
 
-export function toEndError(path: string, { aborted, reason }: AbortSignal): ClusterError {
-  const action = `Cannot read the configuration "${truncateForMessage(path)}"`;
-  return aborted
-    ? new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: reason, effect: 'none' })
-    : new ClusterError('ERR_STOPPED', `${action}: this client is closed`);
-}
-
-export class LiveConfig<Value> {
+export class LiveConfig<Value> implements LiveState {
   /** The last valid value, as a new object for each update. */
   current: { readonly value: Value; readonly revision: number } | null = null;
   /** Why `current` is not the value of `settled`. */
@@ -35,18 +28,21 @@ export class LiveConfig<Value> {
   /** The newest snapshot, and the newest whose validation has ended. */
   latest: Snapshot | null = null;
   settled: Snapshot | null = null;
+  readonly waiters: Waiters;
   readonly #deps: LiveConfigDeps<Value>;
   #wasDocument = false;
   /** `error`, as the operator sees it. */
   #problem = '';
   #lastWarning = '';
   #validating: Promise<void> | null = null;
-  /** Called after each validation. */
-  readonly #waiters = new Set<() => void>();
 
   constructor(deps: LiveConfigDeps<Value>) {
     this.#deps = deps;
-    onAbort(deps.closing.signal, this.#wakeWaiters);
+    this.waiters = new Waiters(deps.closing.signal);
+  }
+
+  get hasValue(): boolean {
+    return this.current !== null && this.settled !== null;
   }
 
   get state(): ConfigState {
@@ -67,38 +63,6 @@ export class LiveConfig<Value> {
     this.#deps.closing.abort();
   }
 
-  /** Returns false if `signal` is aborted, or the updates end, before `isDone` returns true. */
-  waitUntil(isDone: () => boolean, signal?: AbortSignal): Promise<boolean> {
-    const closing = this.#deps.closing.signal;
-    return new Promise((resolve) => {
-      const check = (): void => {
-        const result = isDone();
-        if (!result && !closing.aborted && signal?.aborted !== true) return;
-        this.#waiters.delete(check);
-        offAbort(signal, check);
-        resolve(result);
-      };
-      this.#waiters.add(check);
-      onAbort(signal, check);
-      check();
-    });
-  }
-
-  /** Like `waitUntil` with a timeout. A signal would cost more than validating a small document. */
-  async waitBriefly(isDone: () => boolean, clock: Clock, ms: number): Promise<void> {
-    let isLate = false;
-    const timer = clock.after(ms, () => {
-      isLate = true;
-      this.#wakeWaiters();
-    });
-    await this.waitUntil(() => isLate || isDone());
-    timer.cancel();
-  }
-
-  readonly #wakeWaiters = (): void => {
-    for (const check of this.#waiters) check();
-  };
-
   /** Validates files that are not stored, and changes nothing. */
   async judge(files: readonly ConfigFile[]): Promise<ConfigVerdict> {
     const { closing, source } = this.#deps;
@@ -117,7 +81,7 @@ export class LiveConfig<Value> {
       await this.#validate(next);
       if (closing.signal.aborted) break;
       this.settled = next;
-      this.#wakeWaiters();
+      this.waiters.wake();
       onSettled();
     }
     this.#validating = null;

@@ -15,6 +15,8 @@ export type Snapshot = {
   readonly origin: 'cluster' | 'node' | 'cache';
 };
 
+export type Position = Pick<Snapshot, 'origin' | 'through'>;
+
 /** Returns the revision of the newest file, which is the same in every program that has these files. */
 export const findRevision = (files: readonly ConfigFile[]): number =>
   files.reduce((newest, { revision }) => Math.max(newest, revision), 0);

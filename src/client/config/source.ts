@@ -31,6 +31,18 @@ const problemLinesMax = 5;
 /** Searching more files for secrets would block the program, so a message about them loses all that it quotes. */
 const searchedBytesMax = 16 * 1024;
 
+/** Returns the first of `count` lines, within the limit for a program's reason. */
+export function joinProblems(lines: readonly string[], count: number): string {
+  const lengthMax = Math.floor(limits.configProblemCharsMax / (problemLinesMax + 1));
+  const shown = lines.slice(0, problemLinesMax).map((line) => {
+    const start = line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
+    // Half of a surrogate pair cannot be encoded.
+    return start.replace(/[\r\n]+/g, ' ').replace(/\p{Cs}/gu, '');
+  });
+  const more = count > shown.length ? [`and ${count - shown.length} more`] : [];
+  return [...shown, ...more].join('\n');
+}
+
 export class ConfigSource<Value> {
   /** Matches every file of the configuration. For a document, it may match others too. */
   readonly glob: string;
@@ -123,14 +135,9 @@ export class ConfigSource<Value> {
         : [{ path: this.#path, message: errorMessage(error) }];
     const lines = issues.slice(0, problemLinesMax).map(({ message, path }) => {
       const name = path.slice(this.#path.length + 1);
-      const line = `${name && `${name}: `}${this.#mask(message, path, files)}`;
-      const lengthMax = Math.floor(limits.configProblemCharsMax / (problemLinesMax + 1));
-      const shown = line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
-      // Half of a surrogate pair cannot be encoded.
-      return shown.replace(/[\r\n]+/g, ' ').replace(/\p{Cs}/gu, '');
+      return `${name && `${name}: `}${this.#mask(message, path, files)}`;
     });
-    const more = issues.length > lines.length ? [`and ${issues.length - lines.length} more`] : [];
-    return [...lines, ...more].join('\n');
+    return joinProblems(lines, issues.length);
   }
 
   /** Hides the likely secrets of a directory's files at or below `path`. A document's errors have none. */

@@ -62,6 +62,8 @@ export type { ClusterUri, InvalidUri } from '../discovery/index.ts';
 export { parseUri } from '../discovery/index.ts';
 export type {
   Admin,
+  AppliedConfig,
+  ApplyConfigOptions,
   CallOptions,
   CampaignOptions,
   CheckpointConverter,
@@ -74,6 +76,8 @@ export type {
   Config,
   ConfigOptions,
   ConfigStatus,
+  Configs,
+  ConfigsChange,
   Counted,
   CountedInWindow,
   CountOptions,
@@ -158,6 +162,7 @@ export {
   isTemporary,
   oldestRevision,
   put,
+  RejectedConfigError,
   when,
 } from '../index.ts';
 export { connect } from './connect.ts';

@@ -1,5 +1,6 @@
 import { ClusterError, limits, rethrowAsPartial } from '../../base/index.ts';
-import { checkInteger } from '../arguments/arguments.ts';
+import { checkInteger, copyBody } from '../arguments/arguments.ts';
+import { captureOptions, lockRules } from '../arguments/options.ts';
 import type { Event } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
 import type { CallOptions } from '../types.ts';
@@ -214,4 +215,13 @@ async function readEntries(
     // Otherwise unrelated files took the place of entries.
     if (files.length === count || listed.length < limit) return { at: listing.at ?? 0, files };
   }
+}
+
+/**
+ * Validates and copies the options of a lock. The body is copied too, because it is written only
+ * after the lease is granted.
+ */
+export function captureLockOptions(options: LockOptions): LockOptions {
+  const captured = captureOptions(options, lockRules);
+  return captured.body === undefined ? captured : { ...captured, body: copyBody(captured.body) };
 }

@@ -1,7 +1,7 @@
 // Checks a change with the programs that follow its files, before and after it is written.
 import { ClusterError, formatCount, limits, suggestName } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { baseName, type Path, parentPath } from '../../core/paths/index.ts';
+import { baseName, compileGlob, type Path, parentPath } from '../../core/paths/index.ts';
 import {
   type ConfigProgram,
   type ConfigQuery,
@@ -11,6 +11,7 @@ import {
   isBriefQuery,
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
+import { directoryPrefix } from '../files/listing.ts';
 import { sleep } from '../sleep.ts';
 
 /** Surveys the programs, for a caller that goes on in any case. */
@@ -127,9 +128,16 @@ export async function suggestFollowedPath(
     baseName(one as Path)
       .replace(/(?<=.)\.[^.]*$/, '')
       .toLowerCase();
-  const siblings = programs.filter(
-    (one) => one.path !== path && parentPath(one.path as Path) === parent,
-  );
+  const nameStem = baseName(path as Path).replace(/(?<=.)\.[^.]*$/, '');
+  // With another ending, the path may match the glob of a call of `configs`.
+  const toNearPath = (followed: string): string => {
+    if (!followed.includes('*')) return followed;
+    const match = `${directoryPrefix(parent)}${nameStem}${followed.slice(followed.lastIndexOf('.'))}`;
+    return compileGlob(followed)?.matches(match as Path) ? match : path;
+  };
+  const siblings = programs
+    .map((one) => ({ ...one, path: toNearPath(one.path) }))
+    .filter((one) => one.path !== path && parentPath(one.path as Path) === parent);
   const stem = suggestName(
     toStem(path),
     siblings.map((one) => toStem(one.path)),

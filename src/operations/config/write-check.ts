@@ -132,7 +132,10 @@ function findCommonDirectory(files: readonly { readonly path: string }[]): strin
   return candidates.find(contains) ?? '/';
 }
 
-/** Returns the paths at, above and below `directory` that programs follow. */
+/**
+ * Returns the paths at, above and below `directory` that programs follow. The documents of a glob are offered in
+ * batches and may always be deleted, so it is left out.
+ */
 async function listFollowedPaths(client: Client, directory: string): Promise<string[]> {
   let isLate = false;
   const brief = await listPrograms(client, toStatusQuery([directory], 0, 0), ({ code }) => {
@@ -140,7 +143,7 @@ async function listFollowedPaths(client: Client, directory: string): Promise<str
   });
   // A busy machine must not let a large change through. Any wait makes the query patient.
   const programs = isLate ? await listPrograms(client, toStatusQuery([directory], 0, 1)) : brief;
-  return [...new Set(programs.map(({ path }) => path))];
+  return [...new Set(programs.map(({ path }) => path))].filter((path) => !path.includes('*'));
 }
 
 /** Returns the paths that start with `prefix`, or `null` if they exceed one offer or cannot be listed. */

@@ -41,9 +41,15 @@ export const isBriefQuery = ({ isForLeases, isOffer, waitMs }: ConfigQuery): boo
 export type UnreadSetting = { readonly setting: string; readonly similar: string | null };
 
 /** A program's response to a `ConfigQuery`. */
-export type ConfigVerdict = Pick<ConfigProgram, 'problem' | 'unread'>;
+export type ConfigVerdict = Pick<ConfigProgram, 'problem' | 'unread'> & {
+  /** Only for a glob: the one document that was queried, or else the invalid ones among those queried. */
+  readonly documents?: readonly Pick<ConfigProgram, 'path' | 'problem' | 'revision'>[] | undefined;
+};
 
-/** A call of `config` in a running program. */
+/**
+ * A call of `config` or `configs` in a running program. If a query names one document, a call of `configs` has that
+ * `path`. Otherwise it has its glob, and a further entry with the same `id` for each stored document that it rejects.
+ */
 export type ConfigProgram = {
   /** Stays the same when the program reconnects. */
   readonly id: string;
@@ -90,8 +96,22 @@ export const configFiles = list(
   limits.requestItemsMax,
 );
 
-export const unreadSettings = optional(
-  list(record({ setting: text, similar: orNull(text) }), limits.configProblemCharsMax),
+const unreadList = list(
+  record({ setting: text, similar: orNull(text) }),
+  limits.configProblemCharsMax,
+);
+
+/** It is nil only if another field follows. */
+export const unreadSettings = optional<ConfigProgram['unread']>({
+  write: (to, value) => (value === undefined ? to.null() : unreadList.write(to, value)),
+  read: (from) => (from.consumeNull() ? undefined : unreadList.read(from)),
+});
+
+export const documentReports = optional(
+  list(
+    record({ path: text, revision: whole, problem: orNull(text) }),
+    limits.configListedDocumentsMax,
+  ),
 );
 
 /** Returns the characters of a list, with a few for each item. */

@@ -24,7 +24,7 @@ import {
   whole,
   withDefault,
 } from './codecs.ts';
-import { configFiles, configState, unreadSettings } from './config.ts';
+import { configFiles, configState, documentReports, unreadSettings } from './config.ts';
 import { nativeProtocol } from './hello.ts';
 import { pack } from './packer.ts';
 import type { NativeOperation } from './types.ts';
@@ -295,6 +295,7 @@ const requests = {
     probeId: whole,
     problem: orNull(text),
     unread: unreadSettings,
+    documents: documentReports,
   }),
   /** See `ConfigQuery`. With `hopsLeft`, it covers only this node and that many levels of replicas. */
   surveyConfig: kind(47, {

@@ -7,7 +7,7 @@ import { limits } from '../../../src/base/index.ts';
 import { ConfigSource } from '../../../src/client/config/source.ts';
 import { connect, del, InvalidValueError, put } from '../../../src/client/connect/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
-import { until } from '../../support/until.ts';
+import { eventually, until } from '../../support/until.ts';
 import { collectWarnings } from '../warnings.ts';
 
 const { address, client, fill, run } = useRealNode();
@@ -127,13 +127,14 @@ test('waitForRevision takes the event of a write, and reads no file', async () =
   const app = client().namespace('/');
   using config = await app.config('/waited', login);
   const walk = vi.spyOn(app, 'walk');
-  const revision = (await client().revision()) + 1;
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
-  onTestFinished(() => vi.useRealTimers());
-  const waiting = config.waitForRevision(revision);
-  await client().set('/waited/pin', '2');
-  expect(await waiting).toEqual({ user: 'ada', pin: 2 });
-  expect(walk).not.toHaveBeenCalled();
+  let pin = 1;
+  // An event that is late causes a read.
+  await eventually(async () => {
+    const waiting = config.waitForRevision((await client().revision()) + 1);
+    await client().set('/waited/pin', String(++pin));
+    expect(await waiting).toEqual({ user: 'ada', pin });
+    expect(walk.mock.calls.splice(0)).toEqual([]);
+  });
 });
 
 test.each([

@@ -103,6 +103,29 @@ export const longLivedRows: Record<string, LibraryRow> = {
     },
     change: ({ directory, observer }) => observer.set(`${directory}/a`, 'new'),
   }),
+  'Namespace.configs Configs.changes Configs.close Configs.dispose': resuming({
+    run: async ({ client, directory }) => {
+      const configs = await client.configs(`${directory}/*.json`, anything);
+      return sees(configs.changes(), () => configs.has('a')).finally(configs[Symbol.dispose]);
+    },
+    change: ({ directory, observer }) => observer.set(`${directory}/a.json`, '{}'),
+  }),
+  'Namespace.configs (local)': async ({ client }, outage) => {
+    const glob = stored.document.replace('one', '*');
+    const outcome = await outage.around(() =>
+      client.configs(glob, anything, { local: true, timeoutMs: 5000, onError: () => {} }),
+    );
+    if (outcome.kind === 'value')
+      checkRead(outage.column, outcome.value.has('one') ? 'found' : 'missing');
+  },
+  'Configs.waitForRevision': resuming({
+    run: async ({ client, directory }) => {
+      using configs = await client.configs(`${directory}/*.json`, anything);
+      for (let at = client.floor; !configs.has('a'); at++) await configs.waitForRevision(at);
+      return true;
+    },
+    change: ({ directory, observer }) => observer.set(`${directory}/a.json`, '{}'),
+  }),
   'Namespace.wait': resuming({
     run: ({ client, directory }) => client.wait(directory, client.floor + 1),
     change: setFile,

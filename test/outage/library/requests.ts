@@ -71,6 +71,7 @@ export const requestRows: Record<string, LibraryRow> = {
   'Namespace.set (ifAbsent)': writing((client, path) => client.set(path, '1', { ifAbsent: true })),
   'Namespace.set (ttl)': writing((client, path) => client.set(path, '1', { ttl: '1h' })),
   'Namespace.setJson': writing((client, path) => client.setJson(path, {})),
+  'Namespace.applyConfig': writing((client, path) => client.applyConfig(`${path}/a.json`, '{}')),
   'Namespace.update': writing((client, path) => client.update(path, () => '1')),
   'Namespace.createNumbered': writing((client, path) => client.createNumbered(`${path}/`, '1')),
   'Namespace.count': writing((client, path) => client.count(path, 1), {

@@ -20,6 +20,7 @@ export type LibraryRow = Row<Tools>;
 export const stored = {
   directory: '/stored',
   file: '/stored/file',
+  document: '/stored-documents/one.json',
   election: '/stored-election',
   service: 'stored',
 };

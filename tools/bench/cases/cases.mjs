@@ -1,6 +1,6 @@
 // All benchmark cases, in table order.
 import { backupCases } from './backup.mjs';
-import { configCase } from './config.mjs';
+import { configCase, configCostCases } from './config.mjs';
 import { deleteTreeCase } from './delete-tree.mjs';
 import { etcdApiCases } from './etcd/etcd-api.mjs';
 import { kubernetesCases } from './etcd/kubernetes.mjs';
@@ -51,6 +51,7 @@ export const cases = [
   ...valueSizeCases,
   ...watchCases,
   configCase,
+  ...configCostCases,
   ...walkCases,
   deleteTreeCase,
   newMemberCase,

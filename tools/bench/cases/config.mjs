@@ -1,7 +1,7 @@
-// Compares a checked and confirmed change of a configuration with a watch event to the same programs.
+// The costs of configurations: of a change that many programs check, and of many documents or files.
 import { once } from 'node:events';
 import { poll } from '../../lib/rig.mjs';
-import { startHelper } from '../helpers.mjs';
+import { readFinalOutput, startHelper } from '../helpers.mjs';
 import { readCpuMs } from '../kernel.mjs';
 import { connectTo } from '../nodes.mjs';
 import { median } from '../statistics.mjs';
@@ -91,3 +91,44 @@ export const configCase = {
     };
   },
 };
+
+const toMs = (...keys) => keys.map((key) => ({ key, unit: 'ms' }));
+
+export const configCostCases = [
+  {
+    id: 'tenants',
+    about: 'configs with 10,000 documents: a change against ten, and the start against follow',
+    metrics: [
+      { key: 'changeRatio', unit: 'x', target: { most: 2 } },
+      { key: 'startRatio', unit: 'x', target: { most: 1.5 } },
+      ...toMs('changeMs', 'startMs'),
+    ],
+  },
+  {
+    id: 'directory',
+    about: 'one change of a configuration in a directory of 10,000 files',
+    metrics: [
+      { key: 'clientMs', unit: 'ms', target: { most: 65 } },
+      { key: 'nodeMs', unit: 'ms', target: { most: 2.3 } },
+    ],
+  },
+  {
+    id: 'status',
+    about: 'doozer config status of 6,000 configurations against 600',
+    metrics: [{ key: 'ratio', unit: 'x', target: { most: 10 } }, ...toMs('fewMs', 'manyMs')],
+  },
+].map(({ id, ...description }) => ({
+  ...description,
+  name: `config-${id}`,
+  systems: ['doozer'],
+  open: async (stage) => {
+    const cluster = await startCluster(stage, { voters: 1 });
+    const env = { BENCH_CHECKOUT: stage.contender.stand.checkout };
+    const args = [id, cluster.addresses[0], ...cluster.pids()];
+    return {
+      round: async () =>
+        JSON.parse(await readFinalOutput(await startHelper('config-costs', args, env))),
+      close: () => cluster.end(),
+    };
+  },
+}));

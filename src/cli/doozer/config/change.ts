@@ -1,5 +1,6 @@
 // Offers a change to the programs, writes it with a guard, and reports who uses it.
 import { ClusterError, limits } from '../../../base/index.ts';
+import type { ApplyConfigOptions } from '../../../client/index.ts';
 import {
   type Difference,
   formatDifferenceAsJson,
@@ -40,9 +41,26 @@ export type ConfigChange = {
   readonly doubts?: readonly Objection[] | undefined;
   /** True for a rollback, whose names are not typed. */
   readonly isEarlierState?: boolean;
-  /** Resolves with the new revision. It is `null` if all is stored already. @throws ERR_REV_MISMATCH */
-  readonly write: (() => Promise<number>) | null;
+  /**
+   * Offers the change, writes it and resolves with the new revision. A document passes `offer` to the library's
+   * `applyConfig`, and a directory calls `makeOffer`. It is `null` if all is stored already.
+   *
+   * @throws ERR_REV_MISMATCH, or what the offer's `check` throws.
+   */
+  readonly write: ((offer: Offer, makeOffer: () => Promise<void>) => Promise<number>) | null;
 };
+
+type Offer = Required<Pick<ApplyConfigOptions, 'check' | 'force' | 'waitMs'>>;
+
+/** Prevents a write, after the reason has been printed. */
+class Stopped extends Error {
+  readonly exitStatus: number;
+
+  constructor(exitStatus: number) {
+    super('the change was not written');
+    this.exitStatus = exitStatus;
+  }
+}
 
 /** A change that overrides every response does not wait for them. Its offer only finds the programs that must confirm it. */
 const forcedOfferMs = 200;
@@ -53,64 +71,121 @@ export async function makeChange(
   path: string,
   plan: () => Promise<ConfigChange>,
 ): Promise<number> {
+  // An invalid --wait fails before the plan reads anything.
   const waitMs = getWaitMs(context);
-  const overridesPrograms = context.lifts('rejected') && context.lifts('silent');
-  const isOfferMoot = overridesPrograms && !context.options.dryRun && getProgramsMin(context) === 0;
-  // A brief offer would skip a slow node, and with it the objections of its programs.
-  const offerMs = isOfferMoot ? forcedOfferMs : Math.max(waitMs, limits.configBriefWaitMs + 1);
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
-    const change = await plan();
-    const { files, write } = change;
-    const paths = files.length === 0 ? [path] : files.map((file) => file.path);
-    const client = await context.connect();
-    const query =
-      write === null
-        ? toStatusQuery(paths, change.revision, waitMs)
-        : { files, isOffer: true, revision: change.revision, waitMs: offerMs };
-    const offered = await (overridesPrograms
-      ? trySurvey(client, query)
-      : client.admin.surveyConfig(query));
-    const ignored = context.lifts('silent') ? offered.programs.filter(isSilent) : [];
-    const ignoredIds = new Set(ignored.map(({ id }) => id));
-    const outcome = { path, change, ignoredIds, revision: change.revision, isWritten: false };
-    const shortage = findShortage(context, offered);
-    if (shortage !== null) {
-      await printChange(context, outcome, offered);
-      const near = await suggestFollowedPath(client, path, offered);
-      context.printNotice(
-        `not written: ${shortage}${formatFindings(offered)}${near === null ? '' : `\n  ${near}`}`,
-      );
-      return status.not;
-    }
-    const stands = ({ doubt }: Objection): boolean => !context.lifts(doubt);
-    const objection = listObjections(offered).find(stands);
-    if (write === null) {
-      const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
-      return objection === undefined ? exitStatus : status.not;
-    }
-    const typed = { ...change, path, isPathCertain: context.lifts('new-name') };
-    const obstacle =
-      objection ??
-      (change.isEarlierState ? [] : await listMistakes(client, typed, offered)).find(stands);
-    if (obstacle !== undefined) return refuse(context, outcome, offered, obstacle);
-    if (context.options.dryRun) return reportDryRun(context, outcome, offered);
-    const revision = await write().catch((error: unknown) => {
-      if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
-      throw error;
-    });
-    if (revision === null) continue;
-    // Printed at once, because the user may interrupt the wait.
-    if (!context.isJson)
-      context.printNotice(
-        `doozer: wrote ${path} at revision ${revision}: ${summariseDifferences(change.differences)}`,
-      );
-    const confirmation = await confirmUse(client, toStatusQuery(paths, revision, waitMs), offered);
-    return reportUse(context, { ...outcome, revision, isWritten: true }, confirmation);
+    const exitStatus = await attemptChange(context, path, await plan(), waitMs);
+    if (exitStatus !== null) return exitStatus;
   }
   throw new CliError(
     `Error: other clients keep changing ${path}, so nothing was written; try again`,
     status.mismatch,
   );
+}
+
+/** Returns the exit status, or `null` if another client has written first. */
+async function attemptChange(
+  context: ConfigContext,
+  path: string,
+  change: ConfigChange,
+  waitMs: number,
+): Promise<number | null> {
+  const { files, write } = change;
+  const client = await context.connect();
+  const paths = files.length === 0 ? [path] : files.map((file) => file.path);
+  const force = context.lifts('rejected') && context.lifts('silent');
+  const survey = (query: ConfigQuery): Promise<ConfigSurvey> =>
+    force ? trySurvey(client, query) : client.admin.surveyConfig(query);
+  if (write === null) {
+    const stored = await survey(toStatusQuery(paths, change.revision, waitMs));
+    return reportUnchanged(context, toOutcome(context, path, change, stored), stored);
+  }
+
+  const isOfferMoot = force && !context.options.dryRun && getProgramsMin(context) === 0;
+  // A brief offer would skip a slow node, and with it the objections of its programs.
+  const offerMs = isOfferMoot ? forcedOfferMs : Math.max(waitMs, limits.configBriefWaitMs + 1);
+  let offered: ConfigSurvey = { programs: [], unchecked: [] };
+  const check = async (responses: ConfigSurvey): Promise<void> => {
+    offered = responses;
+    const exitStatus = await review(context, toOutcome(context, path, change, offered), offered);
+    if (exitStatus !== null) throw new Stopped(exitStatus);
+  };
+  const makeOffer = async (): Promise<void> =>
+    check(await survey({ files, isOffer: true, revision: change.revision, waitMs: offerMs }));
+  let revision: number;
+  try {
+    revision = await write({ check, force, waitMs: offerMs }, makeOffer);
+  } catch (error) {
+    if (error instanceof Stopped) return error.exitStatus;
+    if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
+    throw error;
+  }
+  // Printed at once, because the user may interrupt the wait.
+  if (!context.isJson)
+    context.printNotice(
+      `doozer: wrote ${path} at revision ${revision}: ${summariseDifferences(change.differences)}`,
+    );
+  const confirmation = await confirmUse(client, toStatusQuery(paths, revision, waitMs), offered);
+  const outcome = { ...toOutcome(context, path, change, offered), revision, isWritten: true };
+  return reportUse(context, outcome, confirmation);
+}
+
+function toOutcome(
+  context: ConfigContext,
+  path: string,
+  change: ConfigChange,
+  { programs }: ConfigSurvey,
+): Outcome {
+  const ignored = context.lifts('silent') ? programs.filter(isSilent) : [];
+  const ignoredIds = new Set(ignored.map(({ id }) => id));
+  return { path, change, ignoredIds, revision: change.revision, isWritten: false };
+}
+
+const findStanding = (
+  context: ConfigContext,
+  objections: readonly Objection[],
+): Objection | undefined => objections.find(({ doubt }) => !context.lifts(doubt));
+
+/** Returns true, after it has said so, if fewer programs have responded than --min-programs. */
+async function reportShortage(
+  context: ConfigContext,
+  outcome: Outcome,
+  result: ConfigSurvey,
+): Promise<boolean> {
+  const shortage = findShortage(context, result);
+  if (shortage === null) return false;
+  await printChange(context, outcome, result);
+  const near = await suggestFollowedPath(await context.connect(), outcome.path, result);
+  context.printNotice(
+    `not written: ${shortage}${formatFindings(result)}${near === null ? '' : `\n  ${near}`}`,
+  );
+  return true;
+}
+
+async function reportUnchanged(
+  context: ConfigContext,
+  outcome: Outcome,
+  stored: ConfigSurvey,
+): Promise<number> {
+  if (await reportShortage(context, outcome, stored)) return status.not;
+  const exitStatus = await reportUse(context, outcome, { ...stored, gone: [] });
+  return findStanding(context, listObjections(stored)) === undefined ? exitStatus : status.not;
+}
+
+/** Returns `null` if the change is to be written, and otherwise the exit status. */
+async function review(
+  context: ConfigContext,
+  outcome: Outcome,
+  offered: ConfigSurvey,
+): Promise<number | null> {
+  const { change, path } = outcome;
+  if (await reportShortage(context, outcome, offered)) return status.not;
+  const typed = { ...change, path, isPathCertain: context.lifts('new-name') };
+  let obstacle = findStanding(context, listObjections(offered));
+  if (!change.isEarlierState)
+    obstacle ??= findStanding(context, await listMistakes(await context.connect(), typed, offered));
+  if (obstacle !== undefined) return refuse(context, outcome, offered, obstacle);
+  return context.options.dryRun ? reportDryRun(context, outcome, offered) : null;
 }
 
 type Outcome = {

@@ -89,7 +89,8 @@ Exit status 1 if the document or the setting does not exist. With --json: {"path
   surveying(config.command('status [path]'))
     .summary('list the programs that follow a configuration')
     .description(`Lists each program with its revision, or with what it rejects. Exit status 1 if there is a rejection or if --min-programs
-fails, and 3 if not every program has confirmed or a node could not be checked.
+fails, and 3 if not every program has confirmed or a node could not be checked. A program that follows a glob with "configs" has
+a further line for each document that it rejects.
 
 With --json, each line is {"id", "name", "address", "node", "path", "isDocument", "revision", "verdict", "problem"}, with
 "unread" if the program can tell which settings it does not read.`)

@@ -157,7 +157,13 @@ export async function toConfigChange(
     ),
     warnings: describeBlanks(changes),
     doubts,
-    write: changes.length === 0 ? null : async () => (await client.transact({ ifTrue })).revision,
+    write:
+      changes.length === 0
+        ? null
+        : async (_, makeOffer) => {
+            await makeOffer();
+            return (await client.transact({ ifTrue })).revision;
+          },
   };
 }
 

@@ -13,7 +13,9 @@ export const getProgramsMin = ({ options }: ConfigContext): number => options.mi
 
 /** Returns why a survey does not satisfy --min-programs, or `null`. */
 export function findShortage(context: ConfigContext, { programs }: ConfigSurvey): string | null {
-  const count = programs.filter(({ verdict }) => verdict !== 'silent').length;
+  // A call of `configs` has a further entry for each document that it rejects.
+  const responded = programs.filter(({ verdict }) => verdict !== 'silent');
+  const count = new Set(responded.map(({ address, id }) => `${id} ${address}`)).size;
   const min = getProgramsMin(context);
   return count < min
     ? `${formatCount(count, 'program')} responded, but --min-programs is ${min}`

@@ -1,3 +1,4 @@
+import { ancestorPaths, compileGlob, type Path } from '../../../core/paths/index.ts';
 import {
   hasRejection,
   isUnanimous,
@@ -25,11 +26,33 @@ function describeState(program: ConfigProgram): string {
   return program.verdict === 'accepts' ? 'current' : 'no response';
 }
 
+/** Returns the programs at, above and below each path for which a program has listed unread settings. */
+function groupRelated(programs: readonly ConfigProgram[]): Map<string, ConfigProgram[]> {
+  const toBase = ({ path }: ConfigProgram): Path =>
+    path.includes('*') ? (compileGlob(path)?.baseDirectory ?? (path as Path)) : (path as Path);
+  const programsByBase = Map.groupBy(programs, toBase);
+  const relatedByPath = new Map<string, ConfigProgram[]>();
+  for (const { path, unread } of programs) {
+    if (unread === undefined || relatedByPath.has(path)) continue;
+    const above = [...ancestorPaths(path as Path), path as Path].flatMap(
+      (one) => programsByBase.get(one) ?? [],
+    );
+    const mayRead = (one: ConfigProgram): boolean =>
+      !one.path.includes('*') || compileGlob(one.path)?.matches(path as Path) === true;
+    relatedByPath.set(path, above.filter(mayRead));
+  }
+  for (const program of programs)
+    for (const above of ancestorPaths(toBase(program))) relatedByPath.get(above)?.push(program);
+  return relatedByPath;
+}
+
 export async function showStatus(
   context: ConfigContext,
   [given = '/']: readonly string[],
 ): Promise<number> {
-  const path = parsePathArgument(given);
+  // The table shows the globs of `configs`, so the user may pass one back.
+  const path =
+    (given.includes('*') && compileGlob(given)?.baseDirectory) || parsePathArgument(given);
   const waitMs = getWaitMs(context);
   // "current" must mean the latest revision, and not what a node without a majority has.
   const client = await context.connect();
@@ -62,14 +85,9 @@ export async function showStatus(
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
   const near = await suggestFollowedPath(client, path, result);
   if (near !== null) context.printNotice(`doozer: ${near}`);
-  for (const followed of new Set(programs.map((one) => one.path))) {
+  for (const [followed, related] of groupRelated(programs)) {
     // The survey lacks the programs that follow other parts of a directory above `path`.
     if (!directoryPrefix(followed).startsWith(directoryPrefix(path))) continue;
-    const related = programs.filter(
-      (one) =>
-        `${followed}/`.startsWith(directoryPrefix(one.path)) ||
-        one.path.startsWith(directoryPrefix(followed)),
-    );
     for (const line of describeUnread({ ...result, programs: related }, followed))
       context.printNotice(`doozer: ${followed}: ${line}`);
   }

@@ -1,5 +1,4 @@
 // Reads a document from the cluster, and writes its next version with a guard on the revision.
-import { limits } from '../../../base/index.ts';
 import type { FileContent } from '../../../client/index.ts';
 import {
   DocumentError,
@@ -89,12 +88,6 @@ export async function planDocumentUpdate(
   const { body, document, doubts, warnings } = await create(stored);
   const previous =
     stored === null || stored.document instanceof DocumentError ? null : stored.document;
-  // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
-  const isOversized = 2 * path.length + body.length > limits.transactionBytesMax;
-  const terms = {
-    ...(isOversized ? { guard: revision } : { ifRevision: revision }),
-    ...(stored?.lease ? { lease: stored.lease } : {}),
-  };
   const isSame = stored !== null && Buffer.compare(stored.body, body) === 0;
   return {
     files: [{ path, body }],
@@ -102,6 +95,12 @@ export async function planDocumentUpdate(
     differences: listDifferences(path, previous, document),
     warnings,
     doubts,
-    write: isSame ? null : async () => (await context.connect()).set(path, body, terms),
+    write: isSame
+      ? null
+      : async (offer) => {
+          const client = await context.connect();
+          const options = { ...offer, ifRevision: revision };
+          return (await client.applyConfig(path, body, options)).revision;
+        },
   };
 }

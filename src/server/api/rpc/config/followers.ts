@@ -1,6 +1,6 @@
 // The programs that follow a configuration through this node. Each belongs to its connection.
 import { limits } from '../../../../base/index.ts';
-import { ancestorPaths, type Path } from '../../../../core/paths/index.ts';
+import { ancestorPaths, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import {
   type ConfigProgram,
@@ -11,6 +11,7 @@ import {
   measureUnread,
   type NativeReply,
   sizeOfConfigFiles,
+  sizeOfConfigProgram,
 } from '../../../../protocol/native/index.ts';
 import type { NodeHandle } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
@@ -33,12 +34,17 @@ export const maySee = (scope: Scope | null, path: Path): boolean =>
 const boundProblem = (problem: string | null): string | null =>
   (problem?.length ?? 0) > limits.configProblemCharsMax ? 'its message is too long' : problem;
 
-type ProbeResponse = Pick<ConfigProgram, 'verdict' | 'problem' | 'unread'>;
+type ProbeResponse = Pick<ConfigProgram, 'verdict' | 'problem' | 'unread'> &
+  Pick<ConfigVerdict, 'documents'>;
 const silence: ProbeResponse = { verdict: 'silent', problem: null };
 
 export class Follower {
   readonly id: string;
-  readonly path: Path;
+  /** The followed path or glob. */
+  readonly path: string;
+  readonly glob: Glob | null;
+  /** The followed path, or the directory that contains all matches of the glob. */
+  readonly base: Path;
   readonly connection: FollowerConnection;
   readonly #tag: number;
   #state: ConfigState;
@@ -49,13 +55,15 @@ export class Follower {
     connection: FollowerConnection,
     tag: number,
     id: string,
-    path: Path,
+    target: Path | Glob,
     state: ConfigState,
   ) {
     this.connection = connection;
     this.#tag = tag;
     this.id = id;
-    this.path = path;
+    this.glob = typeof target === 'string' ? null : target;
+    this.path = typeof target === 'string' ? target : target.text;
+    this.base = typeof target === 'string' ? target : target.baseDirectory;
     this.#state = { ...state, problem: boundProblem(state.problem) };
   }
 
@@ -68,11 +76,16 @@ export class Follower {
   }
 
   /** `probeId` is 0 unless the report responds to a probe, and only then is there a verdict. */
-  onReport(state: ConfigState, probeId: number, { problem, unread }: ConfigVerdict): void {
+  onReport(
+    state: ConfigState,
+    probeId: number,
+    { documents, problem, unread }: ConfigVerdict,
+  ): void {
     this.#state = { ...state, problem: boundProblem(state.problem) };
     const verdict = problem === null ? 'accepts' : 'rejects';
     this.#onResponseByProbe.get(probeId)?.({
       verdict,
+      documents,
       problem: boundProblem(problem),
       unread: measureUnread(unread) > limits.configProblemCharsMax ? undefined : unread,
     });
@@ -87,7 +100,7 @@ export class Follower {
       slot.release();
       // The permissions may have changed during the wait.
       if (client.getRefusal('read') !== null || client.hasUnconfirmedPermissions) return;
-      const files = query.files.filter(({ path }) => client.scope?.mayRead(path as Path) !== false);
+      const files = query.files.filter(({ path }) => this.mayReceive(path as Path, query.isOffer));
       sendReply({ kind: 'configProbe', tag: this.#tag, probeId, ...query, files });
     };
     const slot = new ResponseSlot(responseGate, send);
@@ -101,11 +114,21 @@ export class Follower {
     return () => finish(silence);
   }
 
-  describe(node: string, response: ProbeResponse): ConfigProgram {
+  mayReceive(path: Path, isOffer: boolean): boolean {
+    const { scope } = this.connection.client;
+    return isOffer ? scope?.mayRead(path) !== false : maySee(scope, path);
+  }
+
+  /** Returns the program's entry for a probe with `files`, and then those of the documents that it rejects. */
+  describe(
+    node: string,
+    files: ConfigQuery['files'],
+    { documents = [], ...response }: ProbeResponse,
+  ): [ConfigProgram, ...ConfigProgram[]] {
     const { client, programName: name } = this.connection;
     const { isDocument, revision } = this.#state;
-    const { id, path } = this;
-    return {
+    const { glob, id, path } = this;
+    const program = {
       id,
       name,
       address: client.author.address,
@@ -115,6 +138,26 @@ export class Follower {
       revision,
       ...response,
     };
+    if (glob === null) return [program];
+    const isMatch = (file: { readonly path: string }): boolean =>
+      file.path.length <= limits.pathBytesMax &&
+      parsePath(file.path) !== null &&
+      glob.matches(file.path as Path) &&
+      this.mayReceive(file.path as Path, true);
+    const [only] = files;
+    if (files.length === 1 && only !== undefined && glob.matches(only.path as Path))
+      return [
+        { ...program, path: only.path, isDocument: true, revision: documents[0]?.revision ?? 0 },
+      ];
+    const rejected = response.verdict === 'rejects' ? documents.filter(isMatch) : [];
+    const entries = rejected.map((one) => ({
+      ...program,
+      ...one,
+      isDocument: true,
+      problem: boundProblem(one.problem),
+      unread: undefined,
+    }));
+    return [{ ...program, isDocument: false }, ...entries];
   }
 
   /** The program may still be running, so it stays in the open surveys, as silent. */
@@ -154,15 +197,15 @@ export class ConfigFollowers {
 
   add(follower: Follower): void {
     if (this.#timer === null) this.#checkStaleness();
-    const { path } = follower;
-    this.#followersByPath.set(path, (this.#followersByPath.get(path) ?? new Set()).add(follower));
+    const { base } = follower;
+    this.#followersByPath.set(base, (this.#followersByPath.get(base) ?? new Set()).add(follower));
     follower.notify(this.#isStale);
   }
 
   remove(follower: Follower): void {
-    const followers = this.#followersByPath.get(follower.path);
+    const followers = this.#followersByPath.get(follower.base);
     followers?.delete(follower);
-    if (followers?.size === 0) this.#followersByPath.delete(follower.path);
+    if (followers?.size === 0) this.#followersByPath.delete(follower.base);
     follower.endProbes();
     if (this.#followersByPath.size > 0) return;
     this.#timer?.cancel();
@@ -181,18 +224,23 @@ export class ConfigFollowers {
     this.#timer = this.#clock.after(stalenessCheckMs, () => this.#checkStaleness());
   }
 
-  /** Returns the followers that a query concerns, each with the files of an offer that are its own. */
+  /**
+   * Returns the followers that a query concerns, each with the files of an offer that are its own. The follower of
+   * a glob also gets the paths of another query, because it reports only on the documents at or below them.
+   */
   #select({ files, isOffer }: ConfigQuery): Map<Follower, ConfigQuery['files']> {
     const selected = new Map<Follower, ConfigQuery['files'][number][]>();
     for (const file of files) {
       const path = file.path as Path;
       for (const above of [path, ...ancestorPaths(path)]) {
         for (const follower of this.#followersByPath.get(above) ?? []) {
-          const { scope } = follower.connection.client;
-          if (isOffer ? scope?.mayRead(path) === false : !maySee(scope, path)) continue;
+          const { glob } = follower;
+          if (!follower.mayReceive(path, isOffer)) continue;
+          const isAbove = !isOffer && glob?.mayStartWith(path === '/' ? path : `${path}/`);
+          if (glob !== null && !glob.matches(path) && !isAbove) continue;
           const own = selected.get(follower) ?? [];
           selected.set(follower, own);
-          if (isOffer) own.push(file);
+          if (isOffer || glob !== null) own.push(file);
         }
       }
     }
@@ -200,7 +248,8 @@ export class ConfigFollowers {
     const queried = new Set(files.map(({ path }) => path));
     for (const [path, followers] of this.#followersByPath) {
       if (ancestorPaths(path).some((above) => queried.has(above)))
-        for (const follower of followers) selected.set(follower, []);
+        for (const follower of followers)
+          selected.set(follower, follower.glob === null ? [] : [{ path, body: null }]);
     }
     return selected;
   }
@@ -212,13 +261,22 @@ export class ConfigFollowers {
     const unchecked = all.length > selected.length ? [{ node, reason: tooManyPrograms }] : [];
     const programs: ConfigProgram[] = [];
     if (selected.length === 0) return Promise.resolve({ programs, unchecked });
+    let openCount = selected.length;
+    let documentBytesLeft = limits.configSurveyBytesMax / 2;
     return new Promise((resolve) => {
       const timer = this.#clock.after(query.waitMs, () => {
         for (const giveUp of giveUps) giveUp();
       });
       const giveUps = selected.map(([follower, files]) =>
         follower.probe({ ...query, files }, (response) => {
-          if (programs.push(follower.describe(node, response)) < selected.length) return;
+          const [program, ...documents] = follower.describe(node, files, response);
+          programs.push(program);
+          // The program's own entry counts the documents that are left out.
+          for (const document of documents) {
+            documentBytesLeft -= sizeOfConfigProgram(document);
+            if (documentBytesLeft >= 0) programs.push(document);
+          }
+          if (--openCount > 0) return;
           timer.cancel();
           resolve({ programs, unchecked });
         }),

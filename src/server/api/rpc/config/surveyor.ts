@@ -1,7 +1,7 @@
 // Sends a client's query about a configuration to the programs on every member and replica. The
 // client's node checks its permissions, and passes the query on as an operator.
 import { ClusterError, limits, truncateForMessage } from '../../../../base/index.ts';
-import { type Path, parsePath, pathSyntaxHint } from '../../../../core/paths/index.ts';
+import { compileGlob, type Path, parsePath, pathSyntaxHint } from '../../../../core/paths/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type ConfigProgram,
@@ -218,9 +218,11 @@ function checkQuery(
 
 /** A program's message may quote any of its settings, so it is only for a client that may read them all. */
 function redact(program: ConfigProgram, scope: Scope | null): ConfigProgram[] {
-  const path = program.path as Path;
   if (scope === null) return [program];
-  if (!maySee(scope, path)) return [];
+  const path = program.path.includes('*')
+    ? compileGlob(program.path)?.baseDirectory
+    : (program.path as Path);
+  if (path === undefined || !maySee(scope, path)) return [];
   const mayReadAll = program.isDocument ? scope.mayRead(path) : scope.mayReadAllIn(path);
   return [mayReadAll ? program : { ...program, problem: null, unread: undefined }];
 }

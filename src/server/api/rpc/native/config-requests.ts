@@ -1,6 +1,6 @@
 // The requests of one connection that report on a configuration, or survey its programs.
 import { ClusterError, limits } from '../../../../base/index.ts';
-import { parsePath } from '../../../../core/paths/index.ts';
+import { compileGlob, parsePath } from '../../../../core/paths/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Responder } from '../common/client-connection.ts';
 import { type ConfigFollowers, Follower, type FollowerConnection } from '../config/followers.ts';
@@ -42,26 +42,28 @@ export class ConfigRequests {
   /** @throws ClusterError, which is the response. */
   follow({ id, path: text, state, tag }: OfKind<'followConfig'>): void {
     const { client } = this.#session;
-    const refusal = client.scope?.checkVisible('path', text);
+    const isGlob = text.includes('*');
+    const refusal = client.scope?.checkVisible(isGlob ? 'glob' : 'path', text);
     if (refusal) throw refusal;
-    const path = text.length > limits.pathBytesMax ? null : parsePath(text);
-    if (path === null || id.length > idLengthMax || this.#followerByTag.has(tag))
+    const parse = isGlob ? compileGlob : parsePath;
+    const target = text.length > limits.pathBytesMax ? null : parse(text);
+    if (target === null || id.length > idLengthMax || this.#followerByTag.has(tag))
       throw new ClusterError(
         'ERR_BAD_ARGUMENT',
         'Cannot follow a configuration: its path, id or tag is invalid',
       );
     if (
       this.#followerByTag.size >= limits.configFollowersPerConnectionMax ||
-      !client.memory.streams.tryReserve(estimateFollower(path))
+      !client.memory.streams.tryReserve(estimateFollower(text))
     )
       throw new ClusterError('ERR_OVERLOADED', 'Cannot follow a configuration: there are too many');
-    const follower = new Follower(this.#connection, tag, id, path, state);
+    const follower = new Follower(this.#connection, tag, id, target, state);
     this.#followerByTag.set(tag, follower);
     this.#deps.configFollowers.add(follower);
   }
 
-  report({ probeId, problem, state, tag, unread }: OfKind<'reportConfig'>): void {
-    this.#followerByTag.get(tag)?.onReport(state, probeId, { problem, unread });
+  report({ documents, probeId, problem, state, tag, unread }: OfKind<'reportConfig'>): void {
+    this.#followerByTag.get(tag)?.onReport(state, probeId, { documents, problem, unread });
   }
 
   cancel(tag: number): void {

@@ -1,0 +1,246 @@
+// `configs` and `applyConfig`: many documents with one schema.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
+import { utf8 } from '../../../src/base/index.ts';
+import { DocumentSchema } from '../../../src/client/config/many/document-schema.ts';
+import { LiveDocuments } from '../../../src/client/config/many/live-documents.ts';
+import { del, InvalidValueError, put, RejectedConfigError } from '../../../src/client/index.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { until } from '../../support/until.ts';
+import { collectWarnings } from '../warnings.ts';
+
+const nodes = new TestNodes();
+let daemon;
+let client;
+beforeAll(async () => {
+  daemon = await nodes.start('single', { dataDirectory: null });
+  client = await nodes.client(daemon);
+});
+afterAll(() => nodes.end());
+
+const schema = z.object({ perSecond: z.number().positive('must be positive') });
+const quiet = { onError: () => {} };
+const patient = { waitMs: 30_000 };
+const toRates = (tenants) =>
+  Object.fromEntries(Array.from(tenants, ([name, { perSecond }]) => [name, perSecond]));
+const putRate = (path, perSecond) => put(path, `perSecond: ${perSecond}`);
+const transact = async (...ifTrue) => (await client.transact({ ifTrue })).revision;
+
+describe('configs', () => {
+  test('an invalid document keeps its last value or is absent, and affects no other', async () => {
+    await transact(
+      putRate('/isolated/acme.yaml', 1),
+      putRate('/isolated/bad.yaml', -1),
+      put('/isolated/broken.yaml', '{'),
+      put('/isolated/notes.txt', 'x'),
+      putRate('/isolated/old/deep.yaml', 1),
+    );
+    const errors = [];
+    using tenants = await client.configs('/isolated/*.yaml', schema, {
+      onError: (error) => errors.push(error),
+    });
+    expect(toRates(tenants)).toEqual({ acme: 1 });
+    expect([...tenants.errors.keys()]).toEqual(['bad', 'broken']);
+
+    const revision = await transact(
+      putRate('/isolated/acme.yaml', -2),
+      putRate('/isolated/bad.yaml', 3),
+    );
+    await tenants.waitForRevision(revision);
+    expect(toRates(tenants)).toEqual({ acme: 1, bad: 3 });
+    expect([...tenants.errors.keys()].sort()).toEqual(['acme', 'broken']);
+    expect([tenants.status, tenants.error]).toEqual([{ revision, isCurrent: true }, null]);
+    await until(() => errors.length === 3);
+    expect(errors[2]).toBe(tenants.errors.get('acme'));
+    expect(errors[2]).toBeInstanceOf(InvalidValueError);
+    expect(errors[2].message).toMatch(/acme\.yaml.*must be positive/s);
+  });
+
+  test('a schema that throws rejects one document, with a warning by default', async () => {
+    const warnings = collectWarnings();
+    await transact(putRate('/throwing/a.yaml', 1), putRate('/throwing/b.yaml', 2));
+    const throwing = schema.transform((value) => {
+      if (value.perSecond === 2) throw new Error('not two');
+      return value;
+    });
+    using tenants = await client.configs('/throwing/*.yaml', throwing);
+    expect(toRates(tenants)).toEqual({ a: 1 });
+    await until(() => warnings.some((text) => /b\.yaml.*not two/s.test(text)));
+  });
+
+  test('a deleted document leaves the map and the errors', async () => {
+    await transact(putRate('/deleted/a.yaml', 1), putRate('/deleted/b.yaml', -1));
+    using tenants = await client.configs('/deleted/*.yaml', schema, quiet);
+    await tenants.waitForRevision(await transact(del('/deleted/a.yaml'), del('/deleted/b.yaml')));
+    expect([tenants.size, tenants.errors.size]).toEqual([0, 0]);
+    await tenants.waitForRevision(await transact(putRate('/deleted/a.yaml', -1)));
+    expect(tenants.has('a')).toBe(false);
+  });
+
+  test('a transaction appears at once, although one of its documents validates slowly', async () => {
+    await transact(putRate('/atomic/a.yaml', 1), putRate('/atomic/b.yaml', 1));
+    const [entered, released] = [Promise.withResolvers(), Promise.withResolvers()];
+    const slow = schema.refine(async ({ perSecond }) => {
+      if (perSecond !== 3) return true;
+      entered.resolve(null);
+      return released.promise;
+    });
+    using tenants = await client.configs('/atomic/*.yaml', slow);
+    const changes = tenants.changes();
+    expect((await changes.next()).value.map(({ name }) => name)).toEqual(['a', 'b']);
+    await transact(putRate('/atomic/a.yaml', 2), putRate('/atomic/b.yaml', 3));
+    await entered.promise;
+    await client.nop();
+    expect([toRates(tenants), tenants.status.isCurrent]).toEqual([{ a: 1, b: 1 }, false]);
+    released.resolve(true);
+    expect((await changes.next()).value).toEqual([
+      { name: 'a', value: { perSecond: 2 }, previous: { perSecond: 1 } },
+      { name: 'b', value: { perSecond: 3 }, previous: { perSecond: 1 } },
+    ]);
+    tenants.close();
+    expect(await changes.next()).toMatchObject({ done: true });
+  });
+
+  test('validates only the changed document, and registers once', async () => {
+    await transact(...Array.from({ length: 100 }, (_, i) => putRate(`/cost/t-${i}.yaml`, 1)));
+    let count = 0;
+    using tenants = await client.namespace('/cost').configs(
+      '/t-*.yaml',
+      schema.refine(() => ++count),
+    );
+    expect([tenants.size, count]).toEqual([100, 100]);
+    await tenants.waitForRevision(await transact(putRate('/cost/t-7.yaml', 2)));
+    expect([tenants.get('7'), count]).toEqual([{ perSecond: 2 }, 101]);
+    const query = { files: [{ path: '/cost', body: null }], isOffer: false, revision: 0 };
+    const { programs } = await client.admin.surveyConfig({ ...query, ...patient });
+    expect(programs).toMatchObject([{ path: '/cost/t-*.yaml', verdict: 'accepts' }]);
+  });
+
+  test('the cache serves an invalid document and an outage, but revives no deleted one', async () => {
+    const cacheFile = join(nodes.folder, 'tenants.json');
+    const warnings = collectWarnings();
+    await transact(putRate('/cached/a.yaml', 1), putRate('/cached/b.yaml', 2));
+    (await client.configs('/cached/*.yaml', schema, { cacheFile })).close();
+    expect(JSON.parse(readFileSync(cacheFile, 'utf8')).files).toHaveLength(2);
+
+    const offline = await nodes.clientWith({ addresses: ['127.0.0.1:1'], background: true });
+    using cached = await offline.configs('/cached/*.yaml', schema, { cacheFile });
+    expect([toRates(cached), cached.status.isCurrent]).toEqual([{ a: 1, b: 2 }, false]);
+    expect(warnings.at(-1)).toContain(`/cached/*.yaml starts from ${cacheFile}`);
+
+    await transact(putRate('/cached/a.yaml', -1), del('/cached/b.yaml'));
+    using restarted = await client.configs('/cached/*.yaml', schema, { cacheFile, ...quiet });
+    expect([toRates(restarted), [...restarted.errors.keys()]]).toEqual([{ a: 1 }, ['a']]);
+  });
+
+  test.each([
+    ['/tenants/acme.yaml', 'exactly one "*"'],
+    ['/tenants/**.yaml', 'exactly one "*"'],
+    ['/*/?.yaml', 'exactly one "*"'],
+    ['/tenants/*', 'must end in .json'],
+    ['/ten ants/*.yaml', 'invalid glob pattern'],
+  ])('rejects the glob %s', (glob, message) =>
+    expect(client.configs(glob, schema)).rejects.toThrow(message),
+  );
+
+  describe('beyond the limit', () => {
+    const toFile = (name) => ({ path: `/${name}.yaml`, body: utf8('perSecond: 1'), revision: 1 });
+    async function start(names) {
+      const live = new LiveDocuments({
+        schema: new DocumentSchema('/*.yaml', schema, async () => {}),
+        closing: new AbortController(),
+        documentsMax: 2,
+        listCached: () => [],
+        onSettled: () => {},
+      });
+      live.accept({ files: names.map(toFile), through: 1, origin: 'cluster' });
+      await live.waiters.waitUntil(() => live.hasValue);
+      return live;
+    }
+
+    test('the start fails', async () => {
+      expect((await start(['a', 'b', 'c'])).failure.message).toContain('up to 2 documents');
+    });
+
+    test('a new document is invalid until another is deleted', async () => {
+      const live = await start(['a', 'b']);
+      const change = (path, file, through) => {
+        live.acceptChanges([{ path, file }], through);
+        return live.waiters.waitUntil(() => live.settled.through === through);
+      };
+      await change('/c.yaml', toFile('c'), 2);
+      expect(live.errors.get('c').message).toContain('up to 2 documents');
+      await change('/a.yaml', null, 3);
+      expect([[...live.values.keys()], live.errors.size]).toEqual([['b', 'c'], 0]);
+    });
+  });
+});
+
+describe('applyConfig', () => {
+  test("writes what the programs accept, and rejects with each program's issues", async () => {
+    const admin = await nodes.client(daemon);
+    onTestFinished(admin.close);
+    using tenants = await client.configs('/apply/*.yaml', schema, quiet);
+    using _strict = await client.configs(
+      '/apply/*.yaml',
+      z.object({ perSecond: z.int('must be whole') }),
+      quiet,
+    );
+    await client.nop();
+    const applied = await admin.applyConfig('/apply/a.yaml', 'perSecond: 5', patient);
+    expect(applied.programs.map(({ verdict }) => verdict)).toEqual(['accepts', 'accepts']);
+    await tenants.waitForRevision(applied.revision);
+    expect(toRates(tenants)).toEqual({ a: 5 });
+
+    const error = await admin
+      .namespace('/apply')
+      .applyConfig('/a.yaml', 'perSecond: -0.5', patient)
+      .catch((cause) => cause);
+    expect(error).toBeInstanceOf(RejectedConfigError);
+    expect(error.programs.flatMap(({ issues }) => issues).sort()).toEqual([
+      'perSecond: must be positive',
+      'perSecond: must be whole',
+    ]);
+    expect((await admin.get('/apply/a.yaml')).revision).toBe(applied.revision);
+
+    await admin.applyConfig('/apply/a.yaml', 'perSecond: -1', { force: true });
+    await tenants.waitForRevision(await admin.set('/apply/b.yaml', 'perSecond: -1'));
+    expect([...tenants.errors.keys()]).toEqual(['a', 'b']);
+  });
+
+  test('does not write if a program does not respond', async () => {
+    const hanging = schema.refine(() => new Promise(() => {}));
+    using _ = await client.configs('/silent/*.yaml', hanging);
+    await expect(
+      client.applyConfig('/silent/a.yaml', 'perSecond: 1', { waitMs: 1 }),
+    ).rejects.toMatchObject({ programs: [{ verdict: 'silent', issues: [] }] });
+    expect(await client.get('/silent/a.yaml')).toBe(null);
+  });
+
+  test('ifRevision also covers a write during the check', async () => {
+    const apply = (options) => client.applyConfig('/guarded.json', '{}', options);
+    const mismatch = { code: 'ERR_REV_MISMATCH' };
+    const { programs, revision } = await apply({ ifRevision: 0 });
+    expect(programs).toEqual([]);
+    await expect(apply({ ifRevision: 0 })).rejects.toMatchObject(mismatch);
+    await expect(apply({ ifRevision: undefined })).rejects.toThrow('ifRevision');
+    const check = () => client.set('/guarded.json', '{"other":1}');
+    await expect(apply({ ifRevision: revision, check })).rejects.toMatchObject(mismatch);
+    expect((await client.get('/guarded.json')).text()).toBe('{"other":1}');
+  });
+
+  test('keeps the expiry of a document', async () => {
+    await client.set('/trial.json', '{}', { ttl: '1h' });
+    await client.applyConfig('/trial.json', '{"a":1}');
+    expect((await client.get('/trial.json')).leftMs).toBeGreaterThan(0);
+  });
+
+  test('rejects a syntax error, and a name without a format', async () => {
+    const forced = client.applyConfig('/syntax.json', '{', { force: true });
+    await expect(forced).rejects.toThrow(InvalidValueError);
+    await expect(client.applyConfig('/syntax', '{}')).rejects.toThrow(TypeError);
+    expect(await client.walk('/syntax*').toArray()).toEqual([]);
+  });
+});
