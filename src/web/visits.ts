@@ -39,5 +39,7 @@ export function claimEntry(): void {
 }
 
 export function clearEntry(): void {
+  // The node puts the requested path in the title.
+  document.title = 'doozer viewer';
   history.replaceState({ visitor: getVisitor(), value: '' } satisfies Entry, '', '/');
 }

@@ -55,6 +55,16 @@ describe.runIf(hasBrowser)('the console', () => {
     }
   });
 
+  test('shows no path on the sign-in form after Back', async () => {
+    const page = await site.open('/private/');
+    await page.goto(`${site.at}/other/`);
+    await press(page, 'Sign out');
+    await page.waitForSelector('#secret');
+    await page.goBack();
+    await page.waitForSelector('#secret');
+    expect([page.url(), await page.title()]).toEqual([`${site.at}/`, 'doozer viewer']);
+  });
+
   test('empties a page that the browser restores after a sign-out', async () => {
     await site.client.set('/restored', 'a private value');
     const page = await site.open('/restored/');
