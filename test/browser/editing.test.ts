@@ -569,7 +569,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await cancel('the document was deleted');
     await Promise.all(Array.from({ length: 128 }, (_, i) => set(`/asked/${i}`, '')));
     await removeDirectory();
-    await cancel('too large for the programs that follow /asked/shop.yaml to check');
+    await cancel('the document was deleted');
 
     await visit(page, '/asked/shop.yaml');
     await page.click(`${row} > button`);
@@ -602,7 +602,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await press(page, 'Edit');
     await replaceAndSave(page, 'checked');
     await waitForNotice(page, 'No program follows it, so no schema has checked it.');
-    requests.once('surveyConfig', () => 'reject');
+    requests.once('offer', () => 'reject');
     await press(page, 'Edit');
     await replaceAndSave(page, 'retried');
     await page.waitForSelector('dialog :text("the test rejects it. Nothing was changed.")');

@@ -5,6 +5,9 @@ import { decodeRequests, encodeReplies } from '../../../src/protocol/native/inde
 type Fate = 'forward' | 'lose' | 'reject';
 type Rule = { kind: string; skipCount: number; decide: () => Fate | Promise<Fate> };
 
+/** The page also surveys the programs on a timer, so the check of a change has a kind of its own. */
+const toKind = (request): string => (request.isOffer ? 'offer' : request.kind);
+
 /** Passes on the native requests of a page, and lets a test interfere. Call it before the page loads. */
 export async function interceptRequests(page: Page) {
   const rules: Rule[] = [];
@@ -18,8 +21,8 @@ export async function interceptRequests(page: Page) {
     const handle = async (message: Buffer) => {
       const requests = isHello ? [] : decodeRequests(message);
       isHello = false;
-      kinds.push(...requests.map(({ kind }) => kind));
-      const request = requests.find(({ kind }) => kind === rules[0]?.kind);
+      kinds.push(...requests.map(toKind));
+      const request = requests.find((each) => toKind(each) === rules[0]?.kind);
       const fate = request && rules[0].skipCount-- === 0 ? await rules.shift().decide() : 'forward';
       isLosing ||= fate === 'lose';
       if (fate !== 'reject') return server.send(message);
