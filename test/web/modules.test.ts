@@ -17,7 +17,7 @@ import {
   slotPath,
   slotsDirectory,
 } from '../../src/core/paths/index.ts';
-import { formatExport } from '../../src/web/editing/export-json.ts';
+import { formatExport } from '../../src/web/client/export-json.ts';
 import {
   decodeBody,
   decodeText,

@@ -1,6 +1,8 @@
 // What the page does as a client of its node. `loadOperations` loads this file on first use.
 
 export { resetReader } from './connection.ts';
+export { readDirectory } from './directory.ts';
+export { formatExport } from './export-json.ts';
 export { readChangeNotes, readChangeVersions, readHistoryPage } from './history.ts';
 export { writeLargeFile } from './large-file.ts';
 export { findFileAbove } from './new-paths.ts';

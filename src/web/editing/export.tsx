@@ -1,9 +1,8 @@
 import { isKubernetesSecret } from '../../core/secrets/index.ts';
 import { formatCount, formatNumber } from '../format.ts';
+import { loadOperations } from '../load-operations.ts';
 import { baseName } from '../paths.ts';
-import { readDirectory } from '../stored.ts';
 import { confirmAction } from './confirm.tsx';
-import { formatExport } from './export-json.ts';
 
 export function saveAs(name: string, contents: BlobPart): void {
   const link = document.createElement('a');
@@ -15,6 +14,7 @@ export function saveAs(name: string, contents: BlobPart): void {
 
 /** Downloads a directory in the JSON format of `doozer export`. */
 export async function exportDirectory(directory: string): Promise<void> {
+  const { formatExport, readDirectory } = await loadOperations();
   const { revision, files: all } = await readDirectory(directory);
   const files = all.filter(({ isLeased }) => !isLeased);
   const secretCount = files.filter(({ bodyBase64 }) => isKubernetesSecret(atob(bodyBase64))).length;

@@ -6,7 +6,7 @@ import { formatEtcdKey, formatPath } from '../etcd-keys.ts';
 import { formatCount } from '../format.ts';
 import { loadOperations } from '../load-operations.ts';
 import { parentPath } from '../paths.ts';
-import { readDirectory, readPath } from '../stored.ts';
+import { readPath } from '../stored.ts';
 import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction } from './confirm.tsx';
 import { checkNewPath, parseTypedPath, reject, renderPathField } from './new-paths.tsx';
@@ -62,9 +62,10 @@ export async function renameFile(
 }
 
 export async function renameDirectory(path: string, go: (path: string) => void): Promise<boolean> {
+  const { readDirectory, Rename } = await loadOperations();
   const { files: initial } = await readDirectory(path);
   const isPrefix = formatEtcdKey(path) !== null;
-  const move = new (await loadOperations()).Rename(path, null);
+  const move = new Rename(path, null);
   checkUnleased(initial);
   return confirmAction({
     title: `Rename ${formatPath(path)} with ${formatCount(initial.length, 'file')}`,
