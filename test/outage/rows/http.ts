@@ -187,6 +187,7 @@ export const httpRows: Rows = {
   'PUT /v1/tree/new': treeWrite('PUT', '/new'),
   'PUT /v1/tree/new, if absent': treeWrite('PUT', '/new', { headers: { 'if-none-match': '*' } }),
   'PUT /v1/tree/new?length': treeWrite('PUT', `/new?length=${lastingLeaseMs}ms`),
+  'PUT /v1/tree/new?ttl': treeWrite('PUT', '/new?ttl=1h'),
   'DELETE /v1/tree/old/a': treeWrite('DELETE', '/old/a'),
   'DELETE /v1/tree/old?recursive': treeWrite('DELETE', '/old?recursive'),
   'DELETE /v1/tree/old?recursive&guard': treeWrite('DELETE', '/old?recursive&guard=999999'),
