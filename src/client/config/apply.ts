@@ -31,10 +31,10 @@ export type ApplyConfigOptions = CallOptions & {
   /** How long the programs may take to respond; 5 s by default. */
   readonly waitMs?: number;
   /**
-   * Gets the programs' responses before the write, and throws to prevent it. It replaces the default rule,
+   * Gets the programs' responses before the write, and throws or returns `false` to prevent it. It replaces the default rule,
    * which is that every program must accept the document.
    */
-  readonly check?: (survey: ConfigSurvey) => void | Promise<void>;
+  readonly check?: (survey: ConfigSurvey) => unknown;
   /** Writes although programs reject the document, do not respond or cannot be queried. `check` still applies. */
   readonly force?: boolean;
 };
@@ -53,7 +53,7 @@ export class RejectedConfigError extends Error {
 
   constructor(path: string, survey: ConfigSurvey) {
     const lines = [
-      `${path} was not written: ${findObjection(survey)}`,
+      `${path} was not written: ${findObjection(survey) ?? 'the check has refused it'}`,
       ...listSurveyFindings(survey),
     ];
     super(lines.join('\n  '));
@@ -118,8 +118,10 @@ export async function applyConfig(
       throw error;
     return { programs: [], unchecked: [{ node: 'of this client', reason: error.message }] };
   });
-  if (check !== undefined) await check(survey);
-  else if (!force && findObjection(survey) !== null) throw new RejectedConfigError(path, survey);
+  const isRefused = check
+    ? (await check(survey)) === false
+    : !force && findObjection(survey) !== null;
+  if (isRefused) throw new RejectedConfigError(path, survey);
 
   // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
   const isOversized = 2 * fullPath.length + body.length > limits.transactionBytesMax;

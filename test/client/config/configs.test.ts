@@ -219,6 +219,12 @@ describe('applyConfig', () => {
     expect(await client.get('/silent/a.yaml')).toBe(null);
   });
 
+  test('writes nothing if the check returns false', async () => {
+    const applying = client.applyConfig('/refused.json', '{}', { check: () => false });
+    await expect(applying).rejects.toThrow('the check has refused it');
+    expect(await client.get('/refused.json')).toBe(null);
+  });
+
   test('ifRevision also covers a write during the check', async () => {
     const apply = (options) => client.applyConfig('/guarded.json', '{}', options);
     const mismatch = { code: 'ERR_REV_MISMATCH' };
