@@ -73,7 +73,7 @@ it('escaped output still parses to the stored value', async () => {
   expect(JSON.parse(await run('--json get /value')).body).toBe(text);
   const bytes = Buffer.from(`${text}😀`);
   expect(quote(bytes)).not.toMatch(control);
-  expect(unquote(quote(bytes), 0).bytes).toEqual(bytes);
+  expect(unquote(quote(bytes), 0).bytes).toEqual(new Uint8Array(bytes));
 });
 
 it('a log line on a terminal contains no control characters except its own colours', () => {

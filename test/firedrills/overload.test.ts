@@ -24,8 +24,9 @@ test('the overload drill has every HTTP route', () => {
   const paths = new Set(
     ['core/catalog', ...listeners.map((name) => `server/api/${name}`)].flatMap(findPaths),
   );
-  // `/client` and `/v3` have tables of their own, and `/peer` is not for clients.
+  // `/client` and `/v3` have tables of their own, and `/peer` is not for clients. `/$client` is `/client` for the page.
   expect([...paths].filter((path) => !table.includes(` ${path}`)).sort()).toEqual([
+    '/$client',
     '/client',
     '/peer',
     '/v3',

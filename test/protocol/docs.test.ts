@@ -29,7 +29,7 @@ test('docs/reference/protocol.md gives every request the same number as the gold
   );
   const rows = new Set<string>();
   for (const [, kind, verb] of seen) rows.add(`| \`${kind}\` ${Number.parseInt(verb ?? '', 16)} |`);
-  expect(rows.size).toBe(47);
+  expect(rows.size).toBe(51);
   for (const row of rows) expect(page).toContain(row);
 });
 

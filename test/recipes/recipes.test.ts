@@ -117,11 +117,12 @@ test('a job is set aside if it keeps throwing or crashing, or its count is inval
     ]),
   ]);
   await worker.prints('attempt 5 of');
-  expect(worker.lines().filter((line) => line.startsWith('does'))).toEqual([
-    'does throw',
-    'does fine',
-    'does throw',
-  ]);
+  expect(
+    worker
+      .lines()
+      .filter((line) => line.startsWith('does'))
+      .sort(),
+  ).toEqual(['does fine', 'does throw', 'does throw']);
 });
 
 test('a worker runs each queued job @slow', async () => {

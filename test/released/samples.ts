@@ -58,7 +58,10 @@ sample(
     const by = { name: '', address: '127.0.0.1', time: expect.any(Number) };
     await client.set('/after', 'x');
     expect(await other.get('/after')).toMatchObject({ by });
-    expect(await client.admin.health()).toMatchObject({ upgradeWaits: false });
+    await eventually(async () => expect((await client.admin.health()).upgradeWaits).toBe(true));
+    await eventually(() => client.admin.finishUpgrade());
+    await eventually(async () => expect((await client.admin.health()).upgradeWaits).toBe(false));
+    expect((await other.get('/big')).text()).toBe('x'.repeat(300_000));
     await expectEtcdData();
     if (sandbox.hasEtcd) await sandbox.expectHeldLocks(client, ports[0]);
   },

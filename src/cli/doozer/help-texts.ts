@@ -13,8 +13,8 @@ export const resultHelp = `Exit status 1 if <source> does not exist, or if anoth
 export const fileJsonHelp = `With --json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
 UTF-8 is in "bodyBase64" instead. A file with a TTL also has "leftMs", and its ID stands for its expiry.`;
 
-export const checkHelp = `A configuration document is first checked by the running programs that follow it, as with "doozer config", and so is any
-other file on a terminal. If one rejects the change, nothing is written, and the exit status is 1.`;
+export const checkHelp = `A configuration document is first checked by the running programs that follow it, as with "doozer config", and so is a
+file of a configuration's directory. If one rejects the change, nothing is written, and the exit status is 1.`;
 
 export const nodeHelp = `<node> is an id, an id prefix or an address (see "doozer members"). --timeout limits the wait (default 15s); after a timeout,
 the change may still take effect.

@@ -69,7 +69,7 @@ export function parseCountOptions(given: CountOptions): {
   return {
     guard: checkInteger(guard ?? -1, 'guard'),
     options,
-    ttlMs: parseTtlOptions(life as TtlOptions),
+    ttlMs: parseTtlOptions(life),
   };
 }
 

@@ -111,6 +111,7 @@ test('reports unresponsive and outdated nodes, and counts the others', async () 
   });
   const client = (i: number) => ({
     admin: { health: async () => health(i) },
+    close: async () => {},
     [Symbol.asyncDispose]: async () => {},
   });
   const context = {

@@ -18,7 +18,7 @@ test("orders the queue of an imported etcd lock by etcd's create revisions", asy
   for (const { lease } of keys) await commands.addLease({ id: lease, ttl: 600 });
   await commands.addKeys(keys);
   await commands.finish(20, null);
-  const entries = await findLocks(client, '/etcd/m');
+  const { entries } = await findLocks(client, '/etcd/m', 0);
   expect(entries.map(({ file, isHeld }) => [file.path, isHeld])).toEqual([
     ['/etcd/m/3=', true],
     ['/etcd/m/1=', false],

@@ -14,9 +14,11 @@ const helloAt = (behaviourVersion: number): PeerHello => {
 };
 const peer: PeerHello = { ...helloAt(newestVersion), nodeId: idOf('B'), address: 'b:1' };
 
-test('accepts the previous release at every behaviour version', () => {
-  for (let version = 0; version <= newestVersion; version++)
-    expect(checkHellos(helloAt(version), { ...peer, version: 11, oldestVersion: 10 })).toBeNull();
+test('accepts the previous release until the upgrade is finished', () => {
+  const previous = { ...peer, version: 11, oldestVersion: 10 };
+  for (let version = 0; version < newestVersion; version++)
+    expect(checkHellos(helloAt(version), previous)).toBeNull();
+  expect(checkHellos(helloAt(newestVersion), previous)).toContain('upgrade the older node');
 });
 
 test('tells the operator of an older peer what to do, within the size of a close reason', () => {
