@@ -171,7 +171,8 @@ test("a member's conflict with the stored cluster does not spread, and goes asid
   );
   await until(async () => {
     const { alarms } = await leader.client.admin.health();
-    return alarms.some(({ name }) => name === 'keys-not-backed-up');
+    // The second replaces the first once the leader's copier has read the spare's note in the store.
+    return alarms.some(({ name }) => ['keys-not-backed-up', 'backup-conflict'].includes(name));
   }, 'the leader reports that it refuses keys');
   const { nodeId: id } = await spare.client.admin.health();
   await leader.client.admin.changeMembership({ kind: 'remove', id }, null);
