@@ -82,7 +82,7 @@ export async function drill(
   await workers.observe('a wrong count and a repeated name', async () => {
     const [wrong, twin] = [workers.start('wrong', { ...settings, count: 32 }), startStable('a')];
     await once(wrong.child, 'close');
-    expect(/in 32 shards.* uses 64/.test(wrong.errors), 'a wrong count fails with both values');
+    expect(/of 32.* of 64/.test(wrong.errors), 'a wrong count fails with both values');
     await pause(1000);
     await stop(twin);
     return { among: fleet, moved: [0] };
