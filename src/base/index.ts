@@ -53,6 +53,7 @@ export {
   unstatedPurpose,
   type WriteSource,
 } from './changes/purpose.ts';
+export { findSoleWrite } from './changes/sole-write.ts';
 export { listAttempts, TransactionSplitter } from './changes/transaction-batches.ts';
 export { toBinaryString } from './display/binary-string.ts';
 export { formatBar, type ProgressReporter } from './display/progress.ts';

@@ -164,7 +164,7 @@ export const dataLimits = {
   historyBytesMax: 256 * mib,
   /**
    * The compares and operations of one transaction, and the size of its paths, values and read
-   * results. A larger one is rejected.
+   * results. A larger one is rejected. If it writes one value and has no other, only the limit of a file applies.
    */
   transactionOperationsMax: 128,
   transactionBytesMax: mib,

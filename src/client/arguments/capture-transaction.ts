@@ -1,5 +1,6 @@
 // Validates the arguments of `transact`, and copies them so that the caller may reuse its arrays and buffers.
-import { intendedOption, isBytes, isRecord, limits } from '../../base/index.ts';
+import { findSoleWrite, intendedOption, isBytes, isRecord, limits } from '../../base/index.ts';
+import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { transactionBytes } from '../../protocol/native/index.ts';
 import type { Branches, Compare, Operation, Transaction } from '../data/transaction.ts';
 import type { CallOptions } from '../types.ts';
@@ -74,11 +75,20 @@ function estimateTransactionSize(action: string, parts: readonly TransactionPart
     throw tooLargeError(action, `${limitText}, but this one has ${parts.length}`);
   }
   const bytes = transactionBytes(parts);
-  if (bytes > transactionBytesMax) {
+  if (bytes > transactionBytesMax && !fitsAsSoleWrite(parts)) {
     const limitText = `the paths and bodies of a transaction may total at most ${transactionBytesMax} bytes`;
     throw tooLargeError(action, `${limitText}, but these total ${bytes}`);
   }
   return bytes + frameOverheadBytes;
+}
+
+function fitsAsSoleWrite(parts: readonly TransactionPart[]): boolean {
+  const { body, path = '' } = findSoleWrite(parts) ?? {};
+  return (
+    body !== undefined &&
+    body.length <= valueBytesMaxAt(path) &&
+    transactionBytes(parts) - body.length <= limits.transactionBytesMax
+  );
 }
 
 const copyPart = <Kind extends TransactionPart>(part: Kind): Kind =>

@@ -123,11 +123,9 @@ export async function applyConfig(
     : !force && findObjection(survey) !== null;
   if (isRefused) throw new RejectedConfigError(path, survey);
 
-  // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
-  const isOversized = 2 * fullPath.length + body.length > limits.transactionBytesMax;
   const written = await client.set(path, body, {
     ...bounds,
-    ...(ifRevision !== undefined && (isOversized ? { guard: ifRevision } : { ifRevision })),
+    ...(ifRevision !== undefined && { ifRevision }),
     ...(stored?.lease ? { lease: stored.lease } : {}),
   });
   return { revision: written, programs: survey.programs, unchecked: survey.unchecked };

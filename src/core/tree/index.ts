@@ -37,6 +37,7 @@ export { findUserAccess, type UserAccess } from './auth/user-access.ts';
 export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } from './authors.ts';
 export { needsExpiringFiles } from './commands/expiry.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
+export { awaitsSoleWriteVersion } from './commands/transaction.ts';
 export { CursorCache } from './cursors.ts';
 export {
   getEpochStart,

@@ -256,6 +256,8 @@ export const changePurposesVersion = 8;
 export const directoryQuotasVersion = 8;
 /** The behaviour version that added the `ttlMs` of a write, and the `expireFiles` command. */
 export const expiringFilesVersion = 9;
+/** The behaviour version from which a transaction with one value may be as large as that value needs. */
+export const soleWriteVersion = 9;
 /** Earlier behaviour versions are only replayed. A cluster raises itself to this one. */
 export const oldestServedVersion = 8;
 /** The highest behaviour version that this release supports. */

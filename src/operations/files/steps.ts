@@ -50,7 +50,7 @@ async function* toBatches(all: Steps): AsyncGenerator<Batch> {
   if (steps.length > 0) yield { steps, isLast: true };
 }
 
-/** A body of nearly the maximum size fits in a plain write, but not in a transaction. */
+/** A body of nearly the maximum size needs a request of its own. */
 const isOversized = (step: FileChangeStep): boolean =>
   countBytes(step) > limits.transactionBytesMax;
 
@@ -182,10 +182,9 @@ async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Pro
   const [first] = steps;
   if (first?.write !== undefined && isOversized(first)) {
     const { remove, write } = first;
-    // The guard of a plain write also accepts a missing file.
-    if (write.mustExist && (await client.stat(write.path)) === null)
-      throw new ClusterError('ERR_REV_MISMATCH', `${write.path} was deleted`);
-    await client.set(write.path, write.body, terms(write));
+    const { guard, ...lease } = terms(write);
+    const condition = write.mustExist ? { ifRevision: guard } : { guard };
+    await client.set(write.path, write.body, { ...lease, ...condition });
     if (remove) await client.delete(remove.path, { ifRevision: remove.revision });
     return;
   }

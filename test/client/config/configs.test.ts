@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
-import { utf8 } from '../../../src/base/index.ts';
+import { limits, utf8 } from '../../../src/base/index.ts';
 import { DocumentSchema } from '../../../src/client/config/many/document-schema.ts';
 import { LiveDocuments } from '../../../src/client/config/many/live-documents.ts';
 import { del, InvalidValueError, put, RejectedConfigError } from '../../../src/client/index.ts';
@@ -235,6 +235,17 @@ describe('applyConfig', () => {
     const check = () => client.set('/guarded.json', '{"other":1}');
     await expect(apply({ ifRevision: revision, check })).rejects.toMatchObject(mismatch);
     expect((await client.get('/guarded.json')).text()).toBe('{"other":1}');
+  });
+
+  test('ifRevision does not recreate a deleted document of the largest size', async () => {
+    const text = `{}${' '.repeat(limits.valueBytesMax - 2)}`;
+    const apply = (options) => client.applyConfig('/largest.json', text, options);
+    const { revision } = await apply({ ifRevision: await client.set('/largest.json', '{}') });
+    const check = () => client.delete('/largest.json');
+    await expect(apply({ ifRevision: revision, check })).rejects.toMatchObject({
+      code: 'ERR_REV_MISMATCH',
+    });
+    expect(await client.get('/largest.json')).toBe(null);
   });
 
   test('keeps the expiry of a document', async () => {

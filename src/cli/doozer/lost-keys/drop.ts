@@ -1,7 +1,7 @@
 // Removes lost values from the cluster's state, with ordinary writes.
 import { setTimeout as delay } from 'node:timers/promises';
 import { relayEtcdAction } from '../../../agent/mirror/index.ts';
-import { ClusterError, limits, noLease } from '../../../base/index.ts';
+import { ClusterError, noLease } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import type { LostValue } from '../../../protocol/native/index.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
@@ -68,10 +68,7 @@ async function restoreFromReplica(
     });
     if (file === null || file.revision !== value.changed) return false;
     const lease = file.lease === noLease ? {} : { lease: file.lease };
-    // A guard also accepts a key that was just deleted, but `ifRevision` needs a transaction.
-    if (file.body.length > limits.transactionBytesMax / 2)
-      await client.set(value.path, file.body, value.changed, lease);
-    else await client.set(value.path, file.body, { ...lease, ifRevision: value.changed });
+    await client.set(value.path, file.body, { ...lease, ifRevision: value.changed });
     return lost.delete(value);
   };
   try {

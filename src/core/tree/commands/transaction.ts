@@ -1,6 +1,6 @@
 // Evaluates a transaction's comparisons, then applies one of its two branches atomically. The
 // refusal texts are frozen (see `Refusal`).
-import { unreachable } from '../../../base/index.ts';
+import { findSoleWrite, unreachable } from '../../../base/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
@@ -14,6 +14,7 @@ import type {
   Relation,
   Reply,
 } from '../types.ts';
+import { soleWriteVersion } from '../types.ts';
 import { findComparedValue, findOperationValue, isKnownToDiffer } from '../values.ts';
 import type { Refusal } from './guards.ts';
 import { applyWrite, isRefusal } from './operations.ts';
@@ -53,7 +54,8 @@ export function* applyTransaction(
   return { kind: 'decided', revision: draft.revision, succeeded, results };
 }
 
-function checkTransaction({ limits }: TreeState, command: Transaction): Refusal | null {
+function checkTransaction(state: TreeState, command: Transaction): Refusal | null {
+  const { limits } = state;
   const { compares, ifTrue, ifFalse } = command;
   const count = compares.length + ifTrue.length + ifFalse.length;
   if (count > limits.transactionOperationsMax) {
@@ -63,12 +65,29 @@ function checkTransaction({ limits }: TreeState, command: Transaction): Refusal 
       detail: `The transaction has ${count} compares and operations, the limit is ${limits.transactionOperationsMax}`,
     };
   }
+  const isTooLarge = countBytes(command) > limits.transactionBytesMax;
+  return isTooLarge && (state.behaviourVersion < soleWriteVersion || !hasSoleWrite(command))
+    ? tooManyBytes('The transaction', state)
+    : null;
+}
+
+const hasSoleWrite = ({ compares, ifTrue, ifFalse }: Transaction): boolean =>
+  findSoleWrite([...compares, ...ifTrue, ...ifFalse]) !== null;
+
+/** Returns true if the command is too large only until the cluster reaches `soleWriteVersion`. */
+export const awaitsSoleWriteVersion = (state: TreeState, command: Command): boolean =>
+  state.behaviourVersion < soleWriteVersion &&
+  command.kind === 'transaction' &&
+  countBytes(command) > state.limits.transactionBytesMax &&
+  hasSoleWrite(command);
+
+function countBytes({ compares, ifTrue, ifFalse }: Transaction): number {
   let bytes = 0;
   for (const compare of compares) {
     bytes += compare.path.length + (compare.kind === 'value' ? compare.body.length : 0);
   }
   for (const operation of [...ifTrue, ...ifFalse]) bytes += operationBytes(operation);
-  return bytes > limits.transactionBytesMax ? tooManyBytes('The transaction', { limits }) : null;
+  return bytes;
 }
 
 function operationBytes(operation: Operation): number {

@@ -1,5 +1,6 @@
 import {
   ClusterError,
+  findSoleWrite,
   keyRandomBits,
   limits,
   truncateForMessage,
@@ -236,8 +237,9 @@ function checkTransaction(
       `Cannot run a transaction with ${count} compares and operations: the limit is ${transactionOperationsMax}`,
     );
   }
-  const bytes = transactionBytes([...compares, ...ifTrue, ...ifFalse]);
-  if (bytes <= transactionBytesMax) return null;
+  const parts = [...compares, ...ifTrue, ...ifFalse];
+  const bytes = transactionBytes(parts);
+  if (bytes <= transactionBytesMax || findSoleWrite(parts) !== null) return null;
   return new ClusterError(
     'ERR_TOO_LARGE',
     `Cannot run a transaction with ${bytes} bytes of paths and values: the limit is ${transactionBytesMax}`,
