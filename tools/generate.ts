@@ -3,4 +3,4 @@ import { ensureInstalled, runNode } from './lib/ensure.mjs';
 
 await ensureInstalled();
 process.exitCode =
-  (await runNode('tools/man/print.ts')) || (await runNode('tools/generate/api-report.mjs'));
+  (await runNode('tools/man/print.ts')) || (await runNode('tools/generate/api.ts'));

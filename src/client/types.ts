@@ -223,7 +223,17 @@ export type CountedInWindow = Counted & {
 };
 
 /** The options of `Namespace.countInWindow`: the window's length, from 1 s to 366 days, as in `'10m'` or in milliseconds. */
-export type WindowOptions = CallOptions & ({ readonly ttl: string } | { readonly ttlMs: number });
+export type WindowOptions = CallOptions &
+  (
+    | {
+        /** The length of the window, from 1 s to 366 days, such as `'10m'`. */
+        readonly ttl: string;
+      }
+    | {
+        /** In place of `ttl`, in milliseconds. */
+        readonly ttlMs: number;
+      }
+  );
 
 /** The options of `Namespace.count`. */
 export type CountOptions = CallOptions & {
@@ -270,7 +280,10 @@ export type LeaseReport = {
 };
 
 /** The options of a stream, which has a cancellation signal but no timeout. */
-export type EventOptions = { readonly signal?: AbortSignal };
+export type EventOptions = {
+  /** Ends the call when it is aborted. */
+  readonly signal?: AbortSignal;
+};
 
 /**
  * The timeout and cancellation signal of a wait. Without either, it waits indefinitely, except that

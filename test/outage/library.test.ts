@@ -1,5 +1,5 @@
 // Every public call of the client library in every state, on simulated time.
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import * as library from '../../src/client/connect/index.ts';
 import { isNightly, isQuick, pickColumns } from '../support/scale.ts';
@@ -38,15 +38,15 @@ const offlineCalls = [
 
 /** Returns the exports, and the methods that the API reference declares, as `Type.method`. */
 function listPublicCalls(): string[] {
-  const page = readFileSync(new URL('../../docs/reference/client-api.md', import.meta.url), 'utf8');
-  const withoutCalls = /^(when|BodyReader|WithBody|Releasable|.*Options|Event|.*File(Content)?)$/;
-  const member = /^ {2}(?:readonly )?(?:\[Symbol\.(\w+)\]|(\w+))(?:[(<]|: \(.*=>)/gm;
-  const methods = page.split(/^### /m).flatMap((section) => {
-    const [type] = section.split(/\s/);
-    if (withoutCalls.test(type)) return [];
-    return [...section.matchAll(member)].map(([, symbol, name]) => `${type}.${symbol ?? name}`);
-  });
-  return [...Object.keys(library), ...methods.filter((name) => !name.endsWith('.constructor'))];
+  const directory = new URL('../../docs/reference/api/', import.meta.url);
+  const withoutCalls = /^(BodyReader|WithBody|Releasable|Event|.*File(Content)?)$/;
+  const methods = readdirSync(directory)
+    .filter((name) => name !== 'node.md')
+    .map((name) => readFileSync(new URL(name, directory), 'utf8'))
+    .flatMap((page) => [...page.matchAll(/<!-- call: (\w+)\.(\w+) -->/g)])
+    .filter(([, type]) => !withoutCalls.test(type))
+    .map(([, type, name]) => `${type}.${name}`);
+  return [...Object.keys(library), ...methods];
 }
 
 test('every public call has a row', () => {

@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { differences } from '../generate/api-report.mjs';
+import { differences } from '../generate/api.ts';
 import { pack } from '../lib/pack.mjs';
 import { runAll } from '../lib/run-all.mjs';
 

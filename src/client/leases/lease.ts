@@ -175,7 +175,10 @@ export const mayBeReissued = (lease: Lease): boolean =>
   lease instanceof HeldLease && lease.hasRolledBack;
 
 /** The options of a write, including the lease to attach its file to. */
-export type LeaseOptions = CallOptions & { readonly lease?: Lease | number };
+export type LeaseOptions = CallOptions & {
+  /** The lease to attach the file to. The file is deleted when the lease ends. */
+  readonly lease?: Lease | number;
+};
 
 /** Returns the id of `lease`. @throws ERR_NO_LEASE if its holder has lost it. */
 export function toLiveLeaseId(action: string, lease: Lease | number | undefined): LeaseId {

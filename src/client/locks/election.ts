@@ -134,7 +134,7 @@ export type LeaderTask = (signal: AbortSignal, leadership: Leadership) => unknow
 
 /** The options of `Namespace.lead`. */
 export type LeadOptions = EventOptions & {
-  /** See `PlaceOptions.lengthMs`. */
+  /** How long another process waits to take over if this one dies. Defaults to 10,000 ms. */
   readonly lengthMs?: number;
   /**
    * Called with each error after which the client campaigns again, for example to log it. If the

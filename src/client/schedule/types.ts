@@ -22,7 +22,7 @@ export type ScheduledRun = Run & {
 
 /** The options of `Namespace.once`. */
 export type OnceOptions = EventOptions & {
-  /** See `PlaceOptions.lengthMs`. */
+  /** How long another process waits to take over if this one dies. Defaults to 10,000 ms. */
   readonly lengthMs?: number;
 };
 

@@ -47,7 +47,7 @@ export type CheckpointConverter = (
 
 /** The options of `Namespace.share`. */
 export type ShareOptions<ShardId = number> = EventOptions & {
-  /** See `PlaceOptions.lengthMs`. */
+  /** How long another process waits to take over if this one dies. Defaults to 10,000 ms. */
   readonly lengthMs?: number;
   /** Identifies this worker across restarts. A second worker with the same name stands by. Unique by default. */
   readonly name?: string;
