@@ -27,6 +27,21 @@ export const configLimits = {
   configWaitWarningMs: 5000,
   /** A node whose state may be older than this notifies its programs that they are not current. */
   configStaleMs: 3000,
+  /**
+   * How long a node that has restarted, or has turned clients away, delays a survey for its programs to return. The
+   * library retries at least once a second.
+   */
+  configReturnMs: 2000,
+  /**
+   * If a member does not respond, a survey is repeated after this time, in which its programs move to other nodes.
+   * That takes longer if the member's connections have not been closed.
+   */
+  configFailoverMs: 250,
+  configSilentFailoverMs: 3500,
+  /** A document whose schema makes no progress for this long is invalid until the schema finishes. */
+  configValidationStallMs: 10_000,
+  /** The same at the start of `configs`, once another document is valid. */
+  configStartStallMs: 1000,
   /** The configurations that one connection reports on. A further one works, but is not surveyed. */
   configFollowersPerConnectionMax: 10_000,
   /** A program's reason for a rejection. A longer one is truncated. A longer list of unread settings is not sent. */

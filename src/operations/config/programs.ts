@@ -10,6 +10,7 @@ import {
   formatPrograms,
   isBriefQuery,
   listSurveyFindings,
+  programsAreReturning,
 } from '../../protocol/native/index.ts';
 import { directoryPrefix } from '../files/listing.ts';
 import { sleep } from '../sleep.ts';
@@ -94,8 +95,8 @@ export function formatShare({
   return `${acceptingCount} of ${formatCount(programs.length + gone.length, noun)}`;
 }
 
-/** A node that is down adds up to 2.5 s to the wait for the programs. */
-const surveyMarginMs = 3500;
+/** A node that is down adds up to 2.5 s to the wait for the programs, and the time in which its own programs move. */
+const surveyMarginMs = 3500 + limits.configSilentFailoverMs;
 
 /** Returns the programs that a query concerns. If it fails, calls `onFailure` and returns none. */
 export async function listPrograms(
@@ -106,7 +107,12 @@ export async function listPrograms(
   const { admin } = client;
   const timeoutMs = isBriefQuery(query) ? limits.configBriefCheckMs : query.waitMs + surveyMarginMs;
   try {
-    return (await admin.surveyConfig(query, { timeoutMs })).programs;
+    const { programs, unchecked } = await admin.surveyConfig(query, { timeoutMs });
+    if (!isBriefQuery(query) || !unchecked.some(({ reason }) => reason === programsAreReturning))
+      return programs;
+    // With the shortest wait that is not brief, the node waits for its programs to return.
+    const waitMs = query.isOffer ? limits.configBriefWaitMs + 1 : 1;
+    return await listPrograms(client, { ...query, waitMs }, onFailure);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     onFailure?.(error);

@@ -78,6 +78,9 @@ export type ConfigSurvey = {
   readonly replicas?: readonly string[];
 };
 
+/** The `reason` of an unchecked node in a brief survey. Any other survey waits for these programs. */
+export const programsAreReturning = 'its programs may not have reconnected yet';
+
 /** What a program has made of the stored configuration. */
 export type ConfigState = {
   readonly revision: number;

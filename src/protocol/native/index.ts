@@ -13,7 +13,13 @@ export type {
   ConfigVerdict,
   UnreadSetting,
 } from './config.ts';
-export { isBriefQuery, measureUnread, sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
+export {
+  isBriefQuery,
+  measureUnread,
+  programsAreReturning,
+  sizeOfConfigFiles,
+  sizeOfConfigProgram,
+} from './config.ts';
 export {
   describeHolders,
   describeUnread,

@@ -118,3 +118,16 @@ test('keeps a write with a ttl out of the log until the upgrade is finished', as
   expect(cluster.node('B').view().behaviourVersion).toBe(8);
   expect((await run(cluster, 'B', setOf('/a', minuteMs))).value.kind).toBe('applied');
 });
+
+test('keeps a conditional write of the largest value out of the log until then too', async () => {
+  const cluster = await Cluster.of('ABC', { behaviourVersion: 8 });
+  const ifTrue = [{ kind: 'set', path: '/a', body: new Uint8Array(2 ** 20), guard: -1 }];
+  const command = { kind: 'transaction', compares: [], ifTrue, ifFalse: [] };
+  const { error } = await run(cluster, 'B', command);
+  expect([error.code, error.message]).toEqual([
+    'ERR_TOO_LARGE',
+    expect.stringContaining('finish-upgrade'),
+  ]);
+  await run(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: 9 });
+  expect((await run(cluster, 'B', command)).value.succeeded).toBe(true);
+});

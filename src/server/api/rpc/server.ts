@@ -151,6 +151,7 @@ export class Server {
     this.scheduler = new Scheduler(deps.clock, this.limits.scanSliceSteps);
     const followers = new ConfigFollowers(deps.clock, deps.node);
     this.#configFollowers = followers;
+    if (deps.node.status().boot > 1) followers.expectReturns();
     this.#leaseHolders = new LeaseHolders(deps.node, budget.results);
     this.configSurveyor = new ConfigSurveyor({
       ...deps,
@@ -362,8 +363,10 @@ export class Server {
       const detail = `permission denied: ${explainWrongSecret(hello.secret)}`;
       return rejectHandshake('ERR_ACCESS_DENIED', detail, result.delayMs);
     }
-    if (result.kind === 'unverifiable')
+    if (result.kind === 'unverifiable') {
+      if (hello.secret !== '') this.#configFollowers.expectReturns();
       return rejectHandshake(result.error.code, result.error.message);
+    }
     const permissions =
       result.kind === 'accepted' && (hello.secret !== '' || page)
         ? result.permissions

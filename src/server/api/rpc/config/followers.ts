@@ -1,6 +1,7 @@
 // The programs that follow a configuration through this node. Each belongs to its connection.
 import { limits } from '../../../../base/index.ts';
 import { ancestorPaths, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
+import { pause } from '../../../../io/async/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import {
   type ConfigProgram,
@@ -8,8 +9,10 @@ import {
   type ConfigState,
   type ConfigSurvey,
   type ConfigVerdict,
+  isBriefQuery,
   measureUnread,
   type NativeReply,
+  programsAreReturning,
   sizeOfConfigFiles,
   sizeOfConfigProgram,
 } from '../../../../protocol/native/index.ts';
@@ -169,6 +172,7 @@ export class Follower {
 export const tooManyPrograms = 'it has too many programs to list';
 
 const stalenessCheckMs = 1000;
+const earlyTimerMs = 50;
 
 export class ConfigFollowers {
   readonly #clock: Clock;
@@ -178,10 +182,16 @@ export class ConfigFollowers {
   /** When the node's state was last known to be current, or `null` while there are no followers. */
   #currentAtMs: number | null = null;
   #isStale = false;
+  #returnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, node: Pick<NodeHandle, 'stateAgeMs' | 'timeoutScale'>) {
     this.#clock = clock;
     this.#node = node;
+  }
+
+  /** Records that programs may have failed to connect until now, and are about to try again. */
+  expectReturns(): void {
+    this.#returnedAtMs = this.#clock.now() + limits.configReturnMs;
   }
 
   *#listAll(): Generator<Follower> {
@@ -255,7 +265,16 @@ export class ConfigFollowers {
   }
 
   /** Probes the followers that a query concerns, and resolves when all have responded or the time is up. */
-  probe(query: ConfigQuery, node: string): Promise<ConfigSurvey> {
+  async probe(query: ConfigQuery, node: string): Promise<ConfigSurvey> {
+    const getDelayMs = (): number => this.#returnedAtMs - this.#clock.now();
+    if (getDelayMs() > 0 && !isBriefQuery(query)) await pause(this.#clock, getDelayMs());
+    // A timer may fire a moment early.
+    const isEarly = getDelayMs() > (isBriefQuery(query) ? 0 : earlyTimerMs);
+    const { programs, unchecked } = await this.#probeConnected(query, node);
+    return { programs, unchecked: isEarly ? [{ node, reason: programsAreReturning }] : unchecked };
+  }
+
+  #probeConnected(query: ConfigQuery, node: string): Promise<ConfigSurvey> {
     const all = [...this.#select(query)];
     const selected = all.slice(0, limits.configSurveyProgramsMax);
     const unchecked = all.length > selected.length ? [{ node, reason: tooManyPrograms }] : [];

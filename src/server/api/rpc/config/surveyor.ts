@@ -2,11 +2,13 @@
 // client's node checks its permissions, and passes the query on as an operator.
 import { ClusterError, limits, truncateForMessage } from '../../../../base/index.ts';
 import { compileGlob, type Path, parsePath, pathSyntaxHint } from '../../../../core/paths/index.ts';
+import { pause } from '../../../../io/async/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type ConfigProgram,
   type ConfigQuery,
   type ConfigSurvey,
+  findObjection,
   isBriefQuery,
   sizeOfConfigFiles,
   sizeOfConfigProgram,
@@ -38,6 +40,8 @@ const briefHopMs = 20;
 
 const missingReplica =
   'this replica is not connected; "doozer status" shows how to dismiss it if it is gone';
+
+const noResponse = 'it does not respond';
 
 const verdictOrder = { rejects: 0, silent: 1, accepts: 2 } as const;
 
@@ -102,20 +106,48 @@ export class ConfigSurveyor {
 
   async #surveyCluster(query: ConfigQuery): Promise<ConfigSurvey> {
     const { node } = this.#deps;
-    const hops = limits.configSurveyHopsMax;
-    const members = [...node.status().raft.membership.addresses];
-    const others = members.filter(([id]) => id !== node.id).map(([, address]) => address);
-    const [own, rest] = await Promise.all([
-      this.#surveyBranch(query, hops),
-      Promise.all(others.map((address) => this.#passOn(address, query, hops))),
-    ]);
-    if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
-    const survey = this.#merge([...own, ...rest]);
+    const survey = await this.#surveyMembers(query);
     const reached = new Set(survey.replicas);
     const missing = listExpectedReplicas(node.view())
       .filter(({ address, id }) => id !== node.id && !reached.has(address))
       .map(({ address }) => ({ node: address, reason: missingReplica }));
     return { ...survey, unchecked: [...survey.unchecked, ...missing] };
+  }
+
+  /** The programs of a member that has just failed are on no node, so the others are queried again once they have moved. */
+  async #surveyMembers(query: ConfigQuery): Promise<ConfigSurvey> {
+    const { clock, node } = this.#deps;
+    const { peers, raft } = node.status();
+    const members = [...raft.membership.addresses];
+    const others = members.filter(([id]) => id !== node.id).map(([, address]) => address);
+    const surveyAll = async (skipped: readonly string[]): Promise<ConfigSurvey> => {
+      const hops = limits.configSurveyHopsMax;
+      const [own, rest] = await Promise.all([
+        this.#surveyBranch(query, hops),
+        Promise.all(
+          others.map(async (address) =>
+            skipped.includes(address)
+              ? skip(address, noResponse)
+              : this.#passOn(address, query, hops),
+          ),
+        ),
+      ]);
+      if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
+      return this.#merge([...own, ...rest]);
+    };
+    const first = await surveyAll([]);
+    const failed = others.filter((address) =>
+      first.unchecked.some((one) => one.node === address && one.reason === noResponse),
+    );
+    if (failed.length === 0 || query.isForLeases || isBriefQuery(query)) return first;
+    if (findObjection(first) !== null) return first;
+    const unlinked = failed.filter(
+      (address) => !peers.some((peer) => peer.address === address && peer.isLinked),
+    );
+    const failoverMs =
+      unlinked.length === failed.length ? limits.configFailoverMs : limits.configSilentFailoverMs;
+    await pause(clock, Math.min(failoverMs, query.waitMs));
+    return surveyAll(unlinked);
   }
 
   async #surveyBranch(query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey[]> {
@@ -145,7 +177,7 @@ export class ConfigSurveyor {
         ? (hopsLeft + 1) * leaseHopMs * node.timeoutScale
         : limits.configBriefSurveyMs - (limits.configSurveyHopsMax - hopsLeft) * briefHopMs;
       return await new Promise((resolve, reject) => {
-        const timer = clock.after(patienceMs, () => resolve(skip(address, 'it does not respond')));
+        const timer = clock.after(patienceMs, () => resolve(skip(address, noResponse)));
         response.finally(() => timer.cancel()).then(resolve, reject);
       });
     } catch (error) {
@@ -184,9 +216,7 @@ const skip = (node: string, reason: string): ConfigSurvey => ({
 });
 
 function describeFailure({ code, message }: ClusterError): string {
-  return code === 'ERR_UNREACHABLE' || code === 'ERR_TIMEOUT'
-    ? 'it does not respond'
-    : message.slice(0, 200);
+  return code === 'ERR_UNREACHABLE' || code === 'ERR_TIMEOUT' ? noResponse : message.slice(0, 200);
 }
 
 function checkQuery(

@@ -1,0 +1,93 @@
+// A survey while programs are on their way to a node.
+import { expect, onTestFinished, test } from 'vitest';
+import { ClusterError, limits, utf8 } from '../../../../../src/base/index.ts';
+import { listPrograms } from '../../../../../src/operations/config/programs.ts';
+import { programsAreReturning } from '../../../../../src/protocol/native/index.ts';
+import { ConfigFollowers } from '../../../../../src/server/api/rpc/config/followers.ts';
+import { ConfigSurveyor } from '../../../../../src/server/api/rpc/config/surveyor.ts';
+import { FakeClock } from '../../../../support/fake-clock.ts';
+import { TestNodes } from '../../../daemon/support/test-nodes.ts';
+import { FakeNode } from '../support/fake-node.ts';
+
+const query = { files: [{ path: '/a', body: utf8('') }], isOffer: true, revision: 0, waitMs: 5000 };
+const brief = { ...query, waitMs: limits.configBriefWaitMs };
+const program = { id: '1', name: '', address: '', path: '/a', verdict: 'rejects', problem: 'no' };
+const early = { programs: [], unchecked: [{ node: 'own', reason: programsAreReturning }] };
+
+test('a node that expects programs waits for them, or says that a brief survey is incomplete', async () => {
+  const clock = new FakeClock();
+  const followers = new ConfigFollowers(clock, { stateAgeMs: () => 0, timeoutScale: 1 });
+  expect(await followers.probe(query, 'own')).toEqual({ programs: [], unchecked: [] });
+  followers.expectReturns();
+  expect(await followers.probe(brief, 'own')).toEqual(early);
+  const survey = followers.probe(query, 'own');
+  await clock.advance(1000);
+  followers.add({
+    base: '/a',
+    glob: null,
+    notify: () => {},
+    mayReceive: () => true,
+    probe: (_, respond) => queueMicrotask(respond),
+    describe: () => [program],
+  });
+  await clock.advance(limits.configReturnMs);
+  expect(await survey).toEqual({ programs: [program], unchecked: [] });
+});
+
+test('the brief check of a command then waits too', async () => {
+  const surveyConfig = async ({ waitMs }) =>
+    waitMs === brief.waitMs ? early : { programs: [program], unchecked: [] };
+  expect(await listPrograms({ admin: { surveyConfig } }, brief)).toEqual([program]);
+});
+
+test.each([
+  ['exited', false, 100],
+  ['stopped responding', true, 3000],
+])('a survey finds a program that moves from a member that has %s', async (_, isLinked, moveMs) => {
+  const clock = new FakeClock();
+  const programs = [];
+  const addresses = new Map([
+    ['A', 'own'],
+    ['B', 'dead'],
+  ]);
+  const surveyor = new ConfigSurveyor({
+    clock,
+    node: {
+      id: 'A',
+      status: () => ({
+        peers: [{ address: 'dead', isLinked }],
+        raft: { membership: { addresses } },
+      }),
+      view: () => new FakeNode().view(),
+    },
+    nodeInfo: {
+      address: () => 'own',
+      surveyNode: () => Promise.reject(new ClusterError('ERR_UNREACHABLE', '')),
+    },
+    replicas: new Map(),
+    followers: { probe: async () => ({ programs: [...programs], unchecked: [] }) },
+  });
+  const survey = surveyor.survey(
+    { getRefusal: () => null, getWriteRefusal: () => null, scope: null },
+    query,
+  );
+  await clock.quiet();
+  await clock.advance(moveMs);
+  programs.push(program);
+  await clock.advance(1000);
+  expect(await survey).toMatchObject({ programs: [program], unchecked: [{ node: 'dead' }] });
+});
+
+test('a node expects programs after a restart, but not at its first start', async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const first = await nodes.start('a');
+  const client = await nodes.client(first);
+  expect((await client.admin.surveyConfig(brief)).unchecked).toEqual([]);
+  await first.stop();
+  const startedMs = performance.now();
+  await nodes.start('a', { listen: first.address });
+  await client.admin.surveyConfig(query);
+  // A slower machine only makes this longer.
+  expect(performance.now() - startedMs).toBeGreaterThan(limits.configReturnMs - 50);
+});
