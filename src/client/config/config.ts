@@ -120,6 +120,7 @@ async function start<Value>(
   const live = new LiveConfig({
     path,
     source,
+    clock,
     closing,
     cache,
     onError,
@@ -133,6 +134,7 @@ async function start<Value>(
     isOwn: source.isOwn,
     live,
     closing,
+    getSettled: () => live.settled,
     hasSettledOn: (snapshot) => live.settled !== null && hasSameFiles(live.settled, snapshot),
   });
   const feed = new ConfigFeed({ client, prefix, path, source, live, reader, closing });

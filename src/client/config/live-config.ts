@@ -1,9 +1,12 @@
 // Validates each snapshot of a configuration in turn, and keeps the last valid value.
-import { errorMessage } from '../../base/index.ts';
+import { errorMessage, limits } from '../../base/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
 import type { ConfigState, ConfigVerdict } from '../../protocol/native/index.ts';
 import { warnEachTime } from '../warnings.ts';
 import type { ConfigCache } from './cache.ts';
 import type { LiveState } from './reader.ts';
+import { describeStall } from './run-schema.ts';
+import { InvalidValueError } from './schema.ts';
 import { type ConfigFile, findRevision, hasSameFiles, type Snapshot } from './snapshot.ts';
 import type { ConfigSource } from './source.ts';
 import { Waiters } from './waiters.ts';
@@ -11,6 +14,7 @@ import { Waiters } from './waiters.ts';
 type LiveConfigDeps<Value> = {
   readonly path: string;
   readonly source: ConfigSource<Value>;
+  readonly clock: Clock;
   readonly closing: AbortController;
   readonly cache: ConfigCache | null;
   readonly onError: (error: Error) => void;
@@ -33,6 +37,7 @@ export class LiveConfig<Value> implements LiveState {
   #wasDocument = false;
   /** `error`, as the operator sees it. */
   #problem = '';
+  #isStalled = false;
   #lastWarning = '';
   #validating: Promise<void> | null = null;
 
@@ -53,6 +58,7 @@ export class LiveConfig<Value> implements LiveState {
   /** Snapshots that arrive during a validation are skipped, except for the latest. */
   accept(snapshot: Snapshot): void {
     this.latest = snapshot;
+    if (this.#isStalled) this.waiters.wake();
     this.#validating ??= this.#validateLatest();
   }
 
@@ -117,17 +123,39 @@ export class LiveConfig<Value> implements LiveState {
     }
   }
 
-  async #use({ files }: Snapshot): Promise<void> {
+  async #use(snapshot: Snapshot): Promise<void> {
+    const { files } = snapshot;
     const { closing, source } = this.#deps;
     const onWarning = (message: string): void => {
       if (message !== this.#lastWarning) warnEachTime(message);
       this.#lastWarning = message;
     };
     this.#recordKind(files);
-    const value = await source.parse(files, { wasDocument: this.#wasDocument, onWarning });
+    const parsing = source.parse(files, { wasDocument: this.#wasDocument, onWarning });
+    const value = await this.#awaitSchema(parsing, snapshot);
     if (closing.signal.aborted) return;
     this.current = { value, revision: findRevision(files) };
     this.error = null;
+  }
+
+  /** Warns of a validation that stalls, and gives it up once there is a newer snapshot. */
+  async #awaitSchema(parsing: Promise<Value>, snapshot: Snapshot): Promise<Value> {
+    const { clock, closing, path } = this.#deps;
+    const stall = describeStall(limits.configValidationStallMs);
+    let isDone = false;
+    const onDone = (): void => {
+      isDone = true;
+      this.waiters.wake();
+    };
+    parsing.then(onDone, onDone);
+    await this.waiters.waitBriefly(() => isDone, clock, limits.configValidationStallMs);
+    if (isDone || closing.signal.aborted) return parsing;
+    warnEachTime(`Cannot use the latest value of ${path} yet: ${stall}`);
+    this.#isStalled = true;
+    await this.waiters.waitUntil(() => isDone || this.latest !== snapshot);
+    this.#isStalled = false;
+    if (isDone) return parsing;
+    throw new InvalidValueError([{ path, message: stall }]);
   }
 
   #recordKind(files: readonly ConfigFile[]): void {

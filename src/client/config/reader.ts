@@ -39,6 +39,8 @@ type ReaderDeps = {
   readonly isOwn: (file: { readonly path: string }) => boolean;
   readonly live: LiveState;
   readonly closing: AbortController;
+  /** Returns the newest state in which this reader's files have been validated. */
+  readonly getSettled: () => Position | null;
   /** Returns true if the settled state has the same files as `snapshot`. */
   readonly hasSettledOn: (snapshot: Snapshot) => boolean;
 };
@@ -99,8 +101,8 @@ export class ConfigReader {
    * @throws ERR_CANCELLED, or the error that ended the updates.
    */
   async catchUp(revision: number, signal?: AbortSignal, patienceMs = eventWaitMs): Promise<void> {
-    const { clock, closing, hasSettledOn, live, path } = this.#deps;
-    const isSettled = (): boolean => hasReached(live.settled, revision);
+    const { clock, closing, getSettled, hasSettledOn, live, path } = this.#deps;
+    const isSettled = (): boolean => hasReached(getSettled(), revision);
     if (patienceMs > 0 && !isSettled())
       await live.waiters.waitBriefly(isSettled, clock, patienceMs, signal);
     if (isSettled()) return;
@@ -124,8 +126,8 @@ export class ConfigReader {
 
   /** Like `catchUp`, within the time of a probe. An offer follows no write, so no event is due. */
   async catchUpForProbe({ isOffer, revision, waitMs }: ConfigQuery): Promise<void> {
-    const { clock, live } = this.#deps;
-    const isSettled = (): boolean => hasReached(live.settled, revision);
+    const { clock, getSettled, live } = this.#deps;
+    const isSettled = (): boolean => hasReached(getSettled(), revision);
     if (!isOffer && !isSettled())
       await live.waiters.waitBriefly(isSettled, clock, Math.min(eventWaitMs, waitMs / 4));
     if (isSettled()) return;

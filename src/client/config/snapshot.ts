@@ -4,6 +4,8 @@ export type ConfigFile = {
   readonly path: string;
   readonly body: Uint8Array;
   readonly revision: number;
+  /** The revision that created the file. Only a listing has it. */
+  readonly created?: number;
 };
 
 /** The files of a configuration at one moment. */

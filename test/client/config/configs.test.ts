@@ -8,6 +8,7 @@ import { DocumentSchema } from '../../../src/client/config/many/document-schema.
 import { LiveDocuments } from '../../../src/client/config/many/live-documents.ts';
 import { del, InvalidValueError, put, RejectedConfigError } from '../../../src/client/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { FakeClock } from '../../support/fake-clock.ts';
 import { until } from '../../support/until.ts';
 import { collectWarnings } from '../warnings.ts';
 
@@ -135,6 +136,27 @@ describe('configs', () => {
     expect([toRates(restarted), [...restarted.errors.keys()]]).toEqual([{ a: 1 }, ['a']]);
   });
 
+  test('the cache does not serve a document that was deleted and created again', async () => {
+    const cacheFile = join(nodes.folder, 'recreated.json');
+    await transact(putRate('/recreated/k.yaml', 77));
+    (await client.configs('/recreated/*.yaml', schema, { cacheFile })).close();
+    await transact(del('/recreated/k.yaml'));
+    await transact(putRate('/recreated/k.yaml', -1));
+    using tenants = await client.configs('/recreated/*.yaml', schema, { cacheFile, ...quiet });
+    expect([toRates(tenants), [...tenants.errors.keys()]]).toEqual([{}, ['k']]);
+  });
+
+  test("a slow document delays neither another's change nor its confirmation", async () => {
+    const hanging = schema.refine(({ perSecond }) => perSecond !== 9 || new Promise(() => {}));
+    using tenants = await client.configs('/slow/*.yaml', hanging, quiet);
+    await transact(putRate('/slow/a.yaml', 9));
+    const revision = await transact(putRate('/slow/b.yaml', 2));
+    const files = [{ path: '/slow/b.yaml', body: null }];
+    const survey = await client.admin.surveyConfig({ files, isOffer: false, revision, ...patient });
+    expect(survey.programs).toMatchObject([{ verdict: 'accepts', revision }]);
+    expect(toRates(tenants)).toEqual({ b: 2 });
+  });
+
   test.each([
     ['/tenants/acme.yaml', 'exactly one "*"'],
     ['/tenants/**.yaml', 'exactly one "*"'],
@@ -149,7 +171,7 @@ describe('configs', () => {
     const toFile = (name) => ({ path: `/${name}.yaml`, body: utf8('perSecond: 1'), revision: 1 });
     async function start(names) {
       const live = new LiveDocuments({
-        schema: new DocumentSchema('/*.yaml', schema, async () => {}),
+        schema: new DocumentSchema('/*.yaml', schema, async () => {}, new FakeClock()),
         closing: new AbortController(),
         documentsMax: 2,
         listCached: () => [],

@@ -95,7 +95,7 @@ async function start<Value>(
 ): Promise<Configs<Value>> {
   const { client, clock, prefix, processId } = deps;
   const { cache, closing, fullPath, nextTurn } = await prepareStart(deps, glob, options, bounds);
-  const schema = new DocumentSchema(glob, given, nextTurn);
+  const schema = new DocumentSchema(glob, given, nextTurn, clock);
   const live: LiveDocuments<Value> = new LiveDocuments({
     schema,
     closing,
@@ -119,6 +119,7 @@ async function start<Value>(
       isOwn: () => true,
       closing,
       live,
+      getSettled: () => (path === undefined ? live.settled : live.getSettled(path)),
       hasSettledOn: ({ files }) => live.hasSettledOn(files, path),
     });
   const responder = new DocumentsResponder({ prefix, schema, live, createReader });

@@ -6,6 +6,7 @@ import type { LiveState } from '../reader.ts';
 import { InvalidValueError } from '../schema.ts';
 import { type ConfigFile, findRevision, type Position, type Snapshot } from '../snapshot.ts';
 import { Waiters } from '../waiters.ts';
+import { type Batch, Batches } from './batches.ts';
 import type { DocumentSchema, Outcome } from './document-schema.ts';
 
 /** A difference between two results of `Configs.changes`. */
@@ -27,18 +28,12 @@ type LiveDocumentsDeps<Value> = {
   readonly onSettled: (errors: readonly InvalidValueError[]) => void | Promise<void>;
 };
 
-/** The changes that have arrived, and have not been validated. */
-class Batch {
-  /** `null` for a deletion. */
-  readonly files = new Map<string, ConfigFile | null>();
-  /** Such a document does not keep its value, even if it was created again. */
-  readonly deleted = new Set<string>();
-  /** True if `files` has every document that exists. */
-  isComplete = false;
-}
-
 const isSameFile = (a: ConfigFile | undefined, b: ConfigFile): boolean =>
   a?.revision === b.revision && sameBytes(a.body, b.body);
+
+/** Returns true if the document was deleted between its versions `old` and `file`. Only a listing shows that. */
+const isRecreated = (old: ConfigFile | undefined, file: ConfigFile | null | undefined): boolean =>
+  old !== undefined && (file?.created ?? 0) > old.revision;
 
 /** All maps are by name, and change together in one synchronous step. */
 export class LiveDocuments<Value> implements LiveState {
@@ -46,7 +41,7 @@ export class LiveDocuments<Value> implements LiveState {
   readonly errors = new Map<string, InvalidValueError>();
   /** The files of `values`. */
   readonly validFiles = new Map<string, ConfigFile>();
-  /** The files of the settled state, whether valid or not. */
+  /** The files whose validation has ended, whether valid or not. */
   readonly storedFiles = new Map<string, ConfigFile>();
   /** The newest revision among `validFiles`. */
   revision = 0;
@@ -58,8 +53,9 @@ export class LiveDocuments<Value> implements LiveState {
   readonly #deps: LiveDocumentsDeps<Value>;
   /** The documents that were created beyond the limit. They are validated once there is room. */
   readonly #excess = new Set<string>();
-  #batch = new Batch();
-  #validating: Promise<void> | null = null;
+  readonly #batches = new Batches();
+  /** The new documents that are being validated. */
+  #reservedCount = 0;
   #hasValue = false;
 
   constructor(deps: LiveDocumentsDeps<Value>) {
@@ -79,7 +75,9 @@ export class LiveDocuments<Value> implements LiveState {
 
   /** The number of documents that can still be created. */
   get freeCount(): number {
-    return this.#deps.documentsMax - (this.storedFiles.size - this.#excess.size);
+    return (
+      this.#deps.documentsMax - (this.storedFiles.size - this.#excess.size) - this.#reservedCount
+    );
   }
 
   toExcessError(path: string): InvalidValueError {
@@ -90,20 +88,28 @@ export class LiveDocuments<Value> implements LiveState {
 
   /** Replaces all documents. */
   accept({ files, origin, through }: Snapshot): void {
-    this.#batch.files.clear();
-    this.#batch.isComplete = true;
-    for (const file of files) this.#batch.files.set(this.#deps.schema.toName(file.path), file);
-    this.#advance({ origin, through });
+    const changes: Batch['files'] = new Map();
+    for (const name of [...this.storedFiles.keys(), ...this.#batches.listNames()])
+      changes.set(name, null);
+    for (const file of files) {
+      const name = this.#deps.schema.toName(file.path);
+      const isKnown = !this.#batches.has(name) && isSameFile(this.storedFiles.get(name), file);
+      if (isKnown) changes.delete(name);
+      else changes.set(name, file);
+    }
+    this.#advance(changes, { origin, through });
   }
 
-  /** Changes that arrive during a validation are merged. */
   acceptChanges(changes: readonly FileChange[], through: number): void {
-    for (const { file, path } of changes) {
-      const name = this.#deps.schema.toName(path);
-      this.#batch.files.set(name, file);
-      if (file === null) this.#batch.deleted.add(name);
-    }
-    this.#advance({ origin: 'cluster', through });
+    const { schema } = this.#deps;
+    const files = new Map(changes.map(({ file, path }) => [schema.toName(path), file]));
+    this.#advance(files, { origin: 'cluster', through });
+  }
+
+  /** Like `settled`, for one document. */
+  getSettled(path: string): Position | null {
+    const isPending = !this.#hasValue || this.#batches.has(this.#deps.schema.toName(path));
+    return isPending ? this.settled : this.latest;
   }
 
   /** Returns true if the settled state has exactly `files`: in all, or at `path`. */
@@ -120,7 +126,7 @@ export class LiveDocuments<Value> implements LiveState {
 
   /** Ends the updates with an error, after those that have arrived. */
   async fail(cause: unknown): Promise<void> {
-    await this.#validating;
+    await this.waiters.waitUntil(() => this.#batches.oldest === undefined);
     this.#end(cause);
   }
 
@@ -131,45 +137,62 @@ export class LiveDocuments<Value> implements LiveState {
     closing.abort();
   }
 
-  #advance(position: Position): void {
+  #advance(files: Batch['files'], position: Position): void {
+    const batch = this.#batches.add(files, this.latest);
     this.latest = position;
-    this.#validating ??= this.#validateLatest();
+    if (this.settled !== null || batch.before === null) this.#tryStart(batch);
   }
 
-  async #validateLatest(): Promise<void> {
-    try {
-      for (let next = this.latest; next !== this.settled; next = this.latest) {
-        const batch = this.#batch;
-        this.#batch = new Batch();
-        const errors = await this.#validate(batch, next);
-        await this.#deps.onSettled(errors);
-        this.#hasValue = true;
-        this.waiters.wake();
-      }
-    } catch (error) {
-      this.#end(error);
-    }
-    this.#validating = null;
+  #tryStart(batch: Batch): void {
+    if (this.#batches.tryStart(batch)) this.#run(batch).catch((error: unknown) => this.#end(error));
   }
 
-  /** Returns the new errors. Rejects if the updates end. */
-  async #validate(batch: Batch, position: Position | null): Promise<InvalidValueError[]> {
+  /** Rejects if the updates end. */
+  async #run(batch: Batch): Promise<void> {
     const { closing, schema } = this.#deps;
+    const isStart = batch.before === null;
     const removed = this.#listRemoved(batch);
     const { admitted, refused } = this.#admit(batch, removed);
-    if (refused.length > 0 && this.settled === null) throw this.toExcessError(schema.glob);
-    const outcomes = await schema.validateAll(admitted);
-    const recovered = this.settled === null ? await this.#recover(outcomes) : [];
+    if (refused.length > 0 && isStart) throw this.toExcessError(schema.glob);
+    const newCount = admitted.filter(({ path }) => !this.#isCounted(schema.toName(path))).length;
+    this.#reservedCount += newCount;
+    // If no document is valid yet, the schema may be slow for all, and the program must not start without any.
+    const outcomes = await schema.validateAll(admitted, (validCount) => isStart && validCount > 0);
+    const recovered = isStart ? await this.#recover(outcomes) : [];
     closing.signal.throwIfAborted();
 
+    this.#reservedCount -= newCount;
+    const excess = refused.map((file) => schema.reject(file, this.toExcessError(file.path)));
+    const errors = this.#store(removed, recovered, [...outcomes, ...excess]);
+    for (const { name } of excess) this.#excess.add(name);
+    const unblocked = this.#batches.finish(batch);
+    this.settled = this.#batches.oldest?.before ?? this.latest;
+    for (const next of unblocked) this.#tryStart(next);
+    await this.#announce(errors, isStart);
+  }
+
+  async #announce(errors: readonly InvalidValueError[], isStart = false): Promise<void> {
+    await this.#deps.onSettled(errors);
+    this.#hasValue ||= isStart;
+    this.waiters.wake();
+  }
+
+  /** Returns the new errors. */
+  #store(
+    removed: ReadonlySet<string>,
+    recovered: readonly Outcome<Value>[],
+    outcomes: readonly Outcome<Value>[],
+  ): InvalidValueError[] {
     const errors: InvalidValueError[] = [];
-    const hasLostNewest = [...removed].some(
-      (name) => this.validFiles.get(name)?.revision === this.revision,
-    );
+    const isNewest = (name: string): boolean =>
+      this.validFiles.get(name)?.revision === this.revision;
+    // A cluster that was reverted has lower revisions.
+    const hasLostNewest =
+      [...removed].some(isNewest) ||
+      outcomes.some(({ file, name }) => isNewest(name) && file.revision < this.revision);
     for (const name of removed) this.#remove(name);
     for (const outcome of recovered) if ('value' in outcome) this.#setValue(outcome);
-    const excess = refused.map((file) => schema.reject(file, this.toExcessError(file.path)));
-    for (const outcome of [...outcomes, ...excess]) {
+    for (const outcome of outcomes) {
       const { file, name } = outcome;
       this.storedFiles.set(name, file);
       this.#excess.delete(name);
@@ -179,46 +202,57 @@ export class LiveDocuments<Value> implements LiveState {
       } else {
         this.errors.set(name, outcome.error);
         errors.push(outcome.error);
+        outcome.late
+          ?.then((late) => this.#storeLate(late))
+          .catch((error: unknown) => this.#end(error));
       }
     }
-    for (const { name } of excess) this.#excess.add(name);
-    // A cluster that was reverted has lower revisions.
-    if (hasLostNewest || batch.isComplete)
-      this.revision = findRevision([...this.validFiles.values()]);
-    this.settled = position;
+    if (hasLostNewest) this.revision = findRevision([...this.validFiles.values()]);
     return errors;
   }
 
-  #listRemoved({ deleted, files, isComplete }: Batch): Set<string> {
-    const missing = isComplete
-      ? [...this.storedFiles.keys()].filter((name) => !files.has(name))
-      : [];
-    return new Set([...deleted, ...missing].filter((name) => this.storedFiles.has(name)));
+  async #storeLate(outcome: Outcome<Value>): Promise<void> {
+    if (this.storedFiles.get(outcome.name) === outcome.file && !this.#deps.closing.signal.aborted)
+      await this.#announce(this.#store(new Set(), [], [outcome]));
+  }
+
+  #isCounted(name: string): boolean {
+    return this.storedFiles.has(name) && !this.#excess.has(name);
+  }
+
+  #listRemoved({ deleted, files }: Batch): Set<string> {
+    const removed = new Set([...deleted].filter((name) => this.storedFiles.has(name)));
+    for (const [name, file] of files)
+      if (isRecreated(this.storedFiles.get(name), file)) removed.add(name);
+    return removed;
   }
 
   /** Returns the files that need a validation, and the new ones for which there is no room. */
-  #admit(
-    { files }: Batch,
-    removed: ReadonlySet<string>,
-  ): Record<'admitted' | 'refused', ConfigFile[]> {
+  #admit(batch: Batch, removed: ReadonlySet<string>): Record<'admitted' | 'refused', ConfigFile[]> {
     const admitted: ConfigFile[] = [];
     const refused: ConfigFile[] = [];
     let freeCount = this.freeCount + [...removed].filter((name) => !this.#excess.has(name)).length;
+    // An older document gets a free place first.
+    const promoted = new Map<string, ConfigFile>();
     for (const name of this.#excess) {
-      if (freeCount === 0) break;
+      if (freeCount <= 0) break;
       const file = this.storedFiles.get(name);
-      if (file === undefined || files.has(name) || removed.has(name)) continue;
-      admitted.push(file);
+      if (file === undefined || this.#batches.has(name)) continue;
+      promoted.set(name, file);
       freeCount--;
     }
-    for (const [name, file] of files) {
+    for (const [name, file] of batch.files) {
       if (file === null) continue;
       const known =
         removed.has(name) || this.#excess.has(name) ? undefined : this.storedFiles.get(name);
       if (isSameFile(known, file)) continue;
-      if (known === undefined && freeCount === 0) refused.push(file);
+      if (known === undefined && freeCount <= 0) refused.push(file);
       else admitted.push(file);
       if (known === undefined && freeCount > 0) freeCount--;
+    }
+    for (const [name, file] of promoted) {
+      this.#batches.extend(batch, name, file);
+      admitted.push(file);
     }
     return { admitted, refused };
   }
@@ -226,8 +260,14 @@ export class LiveDocuments<Value> implements LiveState {
   /** Validates the cached versions of the documents that are invalid at the start. */
   #recover(outcomes: readonly Outcome<Value>[]): Promise<Outcome<Value>[]> {
     const { listCached, schema } = this.#deps;
-    const invalid = new Set(outcomes.filter((one) => 'error' in one).map(({ file }) => file.path));
-    return schema.validateAll(listCached().filter(({ path }) => invalid.has(path)));
+    const invalid = new Map(
+      outcomes.filter((one) => 'error' in one).map(({ file }) => [file.path, file]),
+    );
+    const earlier = listCached().filter((cached) => {
+      const file = invalid.get(cached.path);
+      return file !== undefined && !isSameFile(cached, file) && !isRecreated(cached, file);
+    });
+    return schema.validateAll(earlier, () => true);
   }
 
   #setValue({ file, name, value }: Extract<Outcome<Value>, { value: unknown }>): void {
