@@ -1,6 +1,7 @@
 // Walks a directory along the declared types, and leaves each part only the forms that have them.
-import { type DeclaredTypes, isUndeclared, type Option } from './declared-types.ts';
+import { type DeclaredTypes, hasFallback, isUndeclared, type Option } from './declared-types.ts';
 import type { Part, Shape } from './parts.ts';
+import type { Schema } from './schema.ts';
 import { type NextTurn, paceTurns } from './turns.ts';
 
 /** How badly a part fits a type. The fields are in the order of their weight. */
@@ -14,15 +15,26 @@ type Place = {
   readonly isRequired: boolean;
 };
 
-export function convert(root: Part, types: DeclaredTypes, nextTurn: NextTurn): Promise<void> {
-  return new Conversion(types, nextTurn).visit(root, {
+/** A part whose type has a fallback, and its schema without that. */
+export type Caught = { readonly part: Part; readonly schema: Schema };
+
+/** Returns the parts with a fallback, the inner ones first. */
+export async function convert(
+  root: Part,
+  types: DeclaredTypes,
+  nextTurn: NextTurn,
+): Promise<Caught[]> {
+  const conversion = new Conversion(types, nextTurn);
+  await conversion.visit(root, {
     options: types.listOptions(types.root),
     alternatives: [],
     isRequired: true,
   });
+  return conversion.caught;
 }
 
 class Conversion {
+  readonly caught: Caught[] = [];
   readonly #types: DeclaredTypes;
   readonly #step: NextTurn;
   /** Without this, nested unions would take exponential time. */
@@ -36,8 +48,13 @@ class Conversion {
   async visit(part: Part, place: Place): Promise<void> {
     await this.#step();
     const all = [...place.options, ...place.alternatives];
-    if (part.readings !== null) convertFile(part, part.readings, place);
-    else if (all.every(isUndeclared)) keepAsText(part, all.length > 0);
+    if (part.readings !== null) {
+      convertFile(part, part.readings, place);
+      const [first] = part.readings;
+      // A reading for another option of a union, or for an optional key, never reaches the fallback.
+      const option = place.options.find((one) => hasType(first, one));
+      if (option !== undefined && part.readings.length > 1) this.#recordFallback(part, option);
+    } else if (all.every(isUndeclared)) keepAsText(part, all.length > 0);
     else await this.#convertDirectory(part, place);
   }
 
@@ -62,6 +79,12 @@ class Conversion {
       });
     }
     this.#addMissingKeys(directory, best, []);
+    this.#recordFallback(directory, best);
+  }
+
+  #recordFallback(part: Part, { caughtIndex }: Option): void {
+    const schema = caughtIndex === null ? undefined : this.#types.caught[caughtIndex];
+    if (schema !== undefined) this.caught.push({ part, schema });
   }
 
   /** An empty list or object stores no file, so a required one that is missing is empty. */
@@ -147,7 +170,7 @@ class Conversion {
     return [...option.members.keys()].every((key) => {
       const options = this.#listOptionsAt(option, key);
       const readings = directory.children.get(key)?.readings;
-      if (!readings || options.some((one) => one.constants === null || one.hasFallback))
+      if (!readings || options.some((one) => one.constants === null || hasFallback(one)))
         return true;
       return selectReadings(readings, options, option.required.includes(key)).length > 0;
     });
@@ -178,7 +201,7 @@ class Conversion {
     }
     for (const key of listMissingKeys(directory, option.required)) {
       const options = this.#listOptionsAt(option, key);
-      if (options.some(({ hasFallback }) => hasFallback)) continue;
+      if (options.some(hasFallback)) continue;
       if (this.#findEmpty(options) !== undefined) sum.inventedCount++;
       else sum.invalidCount++;
     }
@@ -197,7 +220,7 @@ class Conversion {
 
 const isContainer = ({ type }: Option): boolean => type === 'object' || type === 'array';
 
-const mayBeMissing = (option: Option): boolean => option.hasFallback || isUndeclared(option);
+const mayBeMissing = (option: Option): boolean => hasFallback(option) || isUndeclared(option);
 
 /** Returns the stored name, unless the option names only the key from which it was escaped. */
 const toKey = ({ name, unescapedName }: Part, { members }: Option): string =>

@@ -21,7 +21,8 @@ export type JsonSchema = {
   readonly items?: JsonSchema | boolean;
   readonly minItems?: number;
   isUndeclared?: boolean;
-  hasFallback?: boolean;
+  /** The index of the schema in `DeclaredTypes.caught`, because zod copies its result as JSON. */
+  caughtIndex?: number;
   isCoerced?: boolean;
   isOptional?: boolean;
   isLoose?: boolean;
@@ -41,7 +42,8 @@ export type Option = {
   readonly rest: JsonSchema | null;
   readonly required: readonly string[];
   readonly needsItems: boolean;
-  readonly hasFallback: boolean;
+  /** `null` unless it has a fallback. */
+  readonly caughtIndex: number | null;
   readonly isCoerced: boolean;
   readonly isOptional: boolean;
   /** True for an object that keeps other keys, although it declares no `rest`. */
@@ -53,6 +55,7 @@ type ZodDefinition = {
   readonly coerce?: boolean;
   readonly values?: readonly unknown[];
   readonly in?: ZodSchema;
+  readonly innerType?: Schema;
 };
 type ZodSchema = { readonly _zod: { readonly def: ZodDefinition } };
 type ValibotSchema = {
@@ -60,7 +63,11 @@ type ValibotSchema = {
   readonly literal?: unknown;
   readonly options?: readonly unknown[];
   readonly getter?: (input: unknown) => unknown;
-  readonly entries?: Readonly<Record<string, object>>;
+  readonly entries?: Readonly<Record<string, ValibotSchema>>;
+  readonly item?: ValibotSchema;
+  readonly value?: ValibotSchema;
+  readonly wrapped?: ValibotSchema;
+  readonly '~run': (dataset: object, config: object) => unknown;
 };
 
 function markBigints(jsonSchema: JsonSchema, values: readonly unknown[]): void {
@@ -68,9 +75,12 @@ function markBigints(jsonSchema: JsonSchema, values: readonly unknown[]): void {
   if (bigints.length > 0) jsonSchema.bigints = bigints.map(String);
 }
 
-function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): void {
+function markZod(
+  context: { zodSchema: ZodSchema; jsonSchema: JsonSchema },
+  caught: Schema[],
+): void {
   const { jsonSchema } = context;
-  const { coerce, in: first, type, values } = context.zodSchema._zod.def;
+  const { coerce, in: first, innerType, type, values } = context.zodSchema._zod.def;
   // zod declares the result of a `preprocess` or `success`.
   if (first?._zod.def.type === 'transform' || type === 'success') jsonSchema.isUndeclared = true;
   if (type === 'bigint') jsonSchema.type = 'bigint';
@@ -78,14 +88,30 @@ function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): voi
   markBigints(jsonSchema, values ?? []);
   // zod later merges them into one object, which no longer shows that a side is loose.
   if (type === 'intersection') jsonSchema.sides = jsonSchema.allOf;
-  if (type === 'catch') jsonSchema.hasFallback = true;
+  if (type === 'catch' && innerType) jsonSchema.caughtIndex ??= caught.push(innerType) - 1;
   // A coerced date would also take a boolean or null, as 1 January 1970.
   if (coerce && type === 'date') jsonSchema.type = ['string', 'number'];
   else if (coerce) jsonSchema.isCoerced = true;
   if (['optional', 'default', 'prefault'].includes(type)) jsonSchema.isOptional = true;
 }
 
-function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSchema }): void {
+/** valibot hides the inner schema, but passes its issues to the `fallback` of `this`. */
+function removeValibotFallback(schema: ValibotSchema): Schema {
+  const validate = async (value: unknown): Promise<unknown> => {
+    let result: unknown = { value };
+    const fallback = (rejected: unknown): void => {
+      result = rejected;
+    };
+    await schema['~run'].call({ ...schema, fallback }, { value }, {});
+    return result;
+  };
+  return { '~standard': { validate } } as Schema;
+}
+
+function markValibot(
+  context: { valibotSchema: ValibotSchema; jsonSchema: JsonSchema },
+  caught: Schema[],
+): void {
   const { jsonSchema, valibotSchema } = context;
   // Such a `lazy` chooses the type by the value.
   if (valibotSchema.getter?.length) jsonSchema.isUndeclared = true;
@@ -93,10 +119,20 @@ function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSc
   const { literal, options = [literal] } = valibotSchema;
   markBigints(jsonSchema, options);
   if (valibotSchema.type === 'loose_object') jsonSchema.isLoose = true;
-  if ('fallback' in valibotSchema) jsonSchema.hasFallback = true;
-  // valibot does not call this for a pipe, so the fallback of one shows only in its object.
+  const markFallback = (node: JsonSchema | boolean | undefined, schema?: ValibotSchema): void => {
+    if (typeof node === 'object' && typeof schema === 'object' && 'fallback' in schema)
+      node.caughtIndex ??= caught.push(removeValibotFallback(schema)) - 1;
+  };
+  markFallback(jsonSchema, valibotSchema);
+  // valibot does not call this for a pipe, so the fallback of one shows only in the schema around it.
   for (const [key, property] of Object.entries(jsonSchema.properties ?? {}))
-    if ('fallback' in (valibotSchema.entries?.[key] ?? {})) property.hasFallback = true;
+    markFallback(property, valibotSchema.entries?.[key]);
+  markFallback(jsonSchema.items, valibotSchema.item);
+  markFallback(jsonSchema.additionalProperties, valibotSchema.value);
+  markFallback(
+    valibotSchema.type.startsWith('null') ? jsonSchema.anyOf?.[0] : jsonSchema,
+    valibotSchema.wrapped,
+  );
   if (['optional', 'nullish', 'undefinedable'].includes(valibotSchema.type))
     jsonSchema.isOptional = true;
 }
@@ -111,11 +147,15 @@ function approximateArkType({ base, code, domain, unit }: ArkTypeGap): JsonSchem
 }
 
 /** Without these, a library throws for a type that JSON lacks, and hides its fallbacks. */
-const optionsByVendor: ReadonlyMap<unknown, object> = new Map<unknown, object>([
-  ['zod', { unrepresentable: 'any', override: markZod }],
-  ['valibot', { errorMode: 'ignore', overrideSchema: markValibot }],
-  ['arktype', { fallback: approximateArkType }],
-]);
+function createLibraryOptions(vendor: unknown, caught: Schema[]): object | undefined {
+  const withCaught =
+    <Context>(mark: (context: Context, caught: Schema[]) => void) =>
+    (context: Context): void =>
+      mark(context, caught);
+  if (vendor === 'zod') return { unrepresentable: 'any', override: withCaught(markZod) };
+  if (vendor === 'valibot') return { errorMode: 'ignore', overrideSchema: withCaught(markValibot) };
+  return vendor === 'arktype' ? { fallback: approximateArkType } : undefined;
+}
 
 /** An intersection of unions with more alternatives counts as undeclared. */
 const optionsMax = 1000;
@@ -125,12 +165,15 @@ const undeclared = toOption(anything, null);
 
 export class DeclaredTypes {
   readonly root: JsonSchema;
+  /** The parts of the schema that have a fallback, each without it. */
+  readonly caught: readonly Schema[];
   /** False if any item of a list may be optional. */
   readonly showsOptionalItems: boolean;
   readonly #options = new WeakMap<JsonSchema, readonly Option[]>();
   readonly #readers = new WeakMap<JsonSchema, readonly Option[]>();
 
-  constructor(root: JsonSchema, vendor: unknown) {
+  constructor(root: JsonSchema, vendor: unknown, caught: readonly Schema[] = []) {
+    this.caught = caught;
     this.root = root;
     this.showsOptionalItems = vendor === 'zod' || vendor === 'valibot';
   }
@@ -214,7 +257,7 @@ function toOption(node: JsonSchema, type: string | null): Option {
     rest,
     required: node.required ?? [],
     needsItems: (node.minItems ?? 0) > 0,
-    hasFallback: node.hasFallback === true,
+    caughtIndex: node.caughtIndex ?? null,
     isCoerced: node.isCoerced === true,
     isOptional: node.isOptional === true,
     isLoose: node.isLoose === true,
@@ -235,13 +278,15 @@ function intersect(a: Option, b: Option): Option[] {
       rest: b.rest === null ? a.rest : both(a.rest, b.rest),
       required: [...a.required, ...b.required],
       needsItems: a.needsItems || b.needsItems,
-      hasFallback: a.hasFallback || b.hasFallback,
+      caughtIndex: a.caughtIndex ?? b.caughtIndex,
       isCoerced: a.isCoerced || b.isCoerced,
       isOptional: a.isOptional || b.isOptional,
       isLoose: a.isLoose || b.isLoose,
     },
   ];
 }
+
+export const hasFallback = ({ caughtIndex }: Option): boolean => caughtIndex !== null;
 
 export const isUndeclared = ({ constants, type }: Option): boolean =>
   type === null && constants === null;
@@ -258,10 +303,14 @@ const typesBySchema = new WeakMap<Schema, DeclaredTypes | Error>();
 export async function findDeclaredTypes(schema: Schema): Promise<DeclaredTypes | null> {
   const { jsonSchema, vendor } = schema['~standard'] as StandardProperties;
   if (jsonSchema !== undefined && !typesBySchema.has(schema)) {
-    const options = { target: 'draft-2020-12', libraryOptions: optionsByVendor.get(vendor) };
+    const caught: Schema[] = [];
+    const options = {
+      target: 'draft-2020-12',
+      libraryOptions: createLibraryOptions(vendor, caught),
+    };
     // The conversion calls the schema's functions for defaults and lazy types.
     const result = await guardPromises(() => jsonSchema.input(options)).then(
-      (root) => new DeclaredTypes(root, vendor),
+      (root) => new DeclaredTypes(root, vendor, caught),
       (cause: unknown) => new Error(errorMessage(cause)),
     );
     typesBySchema.set(schema, result);

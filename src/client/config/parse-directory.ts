@@ -1,12 +1,13 @@
 // Turns the files of a directory into the object that a schema expects: one walk by the declared
 // types, and one validation. A part that is declared with several types is tried in its next one if
 // the schema rejects it.
-import { convert } from './convert.ts';
+import { formatOfDocument } from '../../core/documents/index.ts';
+import { type Caught, convert } from './convert.ts';
 import { explainMissingTypes, findDeclaredTypes } from './declared-types.ts';
 import { buildParts, type Part, type StoredFile } from './parts.ts';
 import { runSchema } from './run-schema.ts';
 import { InvalidValueError, listIssueKeys, type Schema, type SchemaIssue } from './schema.ts';
-import { type NextTurn, visitInTurns } from './turns.ts';
+import { type NextTurn, paceTurns, visitInTurns } from './turns.ts';
 
 /** The schema's first message for each part that it has rejected. */
 type Rejected = ReadonlyMap<Part, string>;
@@ -26,11 +27,38 @@ export async function parseDirectory<Value>(
   const root = await buildParts(directory, files, nextTurn);
   const types = await findDeclaredTypes(schema);
   if (types === null) {
+    const document =
+      formatOfDocument(directory) === null
+        ? `store the settings as one document, such as ${directory || '/config'}.yaml`
+        : 'replace the directory with one document of the same name';
     throw new TypeError(
-      `Cannot read the directory ${directory || '/'}: files have no types, and ${explainMissingTypes(schema)}, or store the settings as one document, such as ${directory || '/config'}.yaml`,
+      `Cannot read the directory ${directory || '/'}: files have no types, and ${explainMissingTypes(schema)}, or ${document}`,
     );
   }
-  await convert(root, types, nextTurn);
+  const step = paceTurns(nextTurn);
+  for (const caught of await convert(root, types, nextTurn)) await avoidFallback(caught, step);
+  const result = await findValidForms(schema, root, nextTurn);
+  if ('value' in result) return result.value;
+  throw toError(result.rejected);
+}
+
+/** A fallback would hide that a form was rejected, so the forms below it are chosen with the schema inside it. */
+async function avoidFallback({ part, schema }: Caught, nextTurn: NextTurn): Promise<void> {
+  const parts = part.listDescendants([part]);
+  if (parts.every(({ forms }) => forms.length < 2)) return;
+  const saved = parts.map((one) => ({ one, choice: one.choice, count: one.messages.length }));
+  if ('value' in (await findValidForms(schema, part, nextTurn))) return;
+  for (const { choice, count, one } of saved) {
+    one.choice = choice;
+    one.messages.length = count;
+  }
+}
+
+async function findValidForms<Value>(
+  schema: Schema<Value>,
+  root: Part,
+  nextTurn: NextTurn,
+): Promise<{ readonly value: Value } | { readonly rejected: Rejected }> {
   // Each iteration uses up a form of a part.
   for (;;) {
     await nextTurn();
@@ -38,9 +66,9 @@ export async function parseDirectory<Value>(
     await nextTurn();
     const result = await runSchema(schema, input);
     await nextTurn();
-    if (!result.issues) return result.value;
+    if (!result.issues) return { value: result.value };
     const rejected = await findRejected(root, Array.from(result.issues), nextTurn);
-    if (!advanceChoices(rejected)) throw toError(rejected);
+    if (!advanceChoices(rejected)) return { rejected };
   }
 }
 
@@ -54,7 +82,7 @@ async function findRejected(
     const keys = listIssueKeys(issue);
     const part = findPart(root, keys);
     if (rejected.has(part)) return;
-    const inside = keys.slice(part.depth).join('.');
+    const inside = keys.slice(part.depth - root.depth).join('.');
     rejected.set(part, inside === '' ? issue.message : `${inside}: ${issue.message}`);
   };
   await visitInTurns(issues, addIssue, nextTurn);

@@ -1,10 +1,13 @@
 // The rules that keep a directory from misleading, with every schema library that declares its types.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { toStandardJsonSchema } from '@valibot/to-json-schema';
+import * as v from 'valibot';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 // Installs the guard of promises.
 import '../../../src/client/connect/index.ts';
 import { limits } from '../../../src/base/index.ts';
+import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
 import { declaring, parse } from './libraries.ts';
 
 describe.each(Object.entries(declaring))('with %s', (_, s) => {
@@ -269,4 +272,44 @@ test('the event loop runs while the largest directory is converted @slow', async
     2,
   ]);
   expect(turnCounts[1] - turnCounts[0]).toBeGreaterThan(files.length / 2000);
+});
+
+describe('a fallback does not apply while another reading is valid', () => {
+  const zodCode = z.string().max(3);
+  const valibotCode = v.pipe(v.string(), v.maxLength(3));
+  const zodLimit = z.union([z.string().regex(/^[a-z]+$/), z.number()]);
+  const valibotLimit = v.union([v.pipe(v.string(), v.regex(/^[a-z]+$/)), v.number()]);
+  const schemas = {
+    zod: z.object({
+      code: zodCode.catch('x'),
+      limit: zodLimit.catch('none'),
+      db: z.object({ code: zodCode }).catch({ code: 'x' }),
+      list: z.array(zodCode.catch('x').nullable()),
+    }),
+    valibot: toStandardJsonSchema(
+      v.object({
+        code: v.fallback(valibotCode, 'x'),
+        limit: v.fallback(valibotLimit, 'none'),
+        db: v.fallback(v.object({ code: valibotCode }), { code: 'x' }),
+        list: v.array(v.nullable(v.fallback(valibotCode, 'x'))),
+      }),
+    ),
+  };
+  test.each(Object.entries(schemas))('with %s', async (_, schema) => {
+    const files = { code: 'abc\n', limit: '5', 'db/code': 'def\n' };
+    const list = { 'list/0': 'ghi\n', 'list/1': 'null', 'list/2': 'long\n', 'list/3': 'a\n' };
+    expect(await parse(schema, { ...files, ...list })).toEqual({
+      code: 'abc',
+      limit: 5,
+      db: { code: 'def' },
+      list: ['ghi', null, 'x', 'a\n'],
+    });
+  });
+});
+
+test('a directory with the name of a document gets no second ending as advice', async () => {
+  const parsing = parseDirectory(v.object({}), '/late.yaml', [], async () => {});
+  await expect(parsing).rejects.toThrow(
+    /replace the directory with one document of the same name$/,
+  );
 });
