@@ -31,7 +31,7 @@ export const listProblems = ({ problem }: ConfigProgram): string[] =>
     .map((line) => escapeControls(line));
 
 /** Returns a line for each process that follows a path several times, and rejects the value. */
-function describeCopies(programs: readonly ConfigProgram[]): string[] {
+function describeSharedProcesses(programs: readonly ConfigProgram[]): string[] {
   const copiesByKey = new Map<string, ConfigProgram[]>();
   for (const program of programs) {
     // Since 0.9.0, the library starts an id with the pid and the start time of its process.
@@ -44,7 +44,7 @@ function describeCopies(programs: readonly ConfigProgram[]): string[] {
     .filter(([, all]) => all.length > 1 && all.some(({ verdict }) => verdict === 'rejects'))
     .map(
       ([key, all]) =>
-        `${all.length} of the programs are copies in one process (pid ${Number.parseInt(key, 10)}, ${formatPrograms(all)}); if it has reloaded its code, restart it, and close the old config at each reload`,
+        `${all.length} of the programs are separate calls in one process (pid ${Number.parseInt(key, 10)}, ${formatPrograms(all)}), and each must accept the value; if a hot reload has left an old one open, close it at each reload`,
     );
 }
 
@@ -60,7 +60,7 @@ export function listSurveyFindings({ programs, unchecked }: ConfigSurvey): strin
     Array.from(programsByLine, ([line, some]) => `${line} (${formatPrograms(some)})`),
     listedLinesMax,
   );
-  findings.push(...listFirst(describeCopies(programs), listedAddressesMax));
+  findings.push(...listFirst(describeSharedProcesses(programs), listedAddressesMax));
   const silent = programs.filter(({ verdict }) => verdict === 'silent');
   if (silent.length > 0) findings.push(`no response in time (${formatPrograms(silent)})`);
   for (const { node, reason } of unchecked)

@@ -321,15 +321,15 @@ test('neither $schema nor an anchor is called unread, and a suggestion is printe
   }
 });
 
-test('a refusal says that several programs are copies in one process', async () => {
+test('a refusal says that several programs are calls in one process', async () => {
   await client().set('/reloaded.yaml', 'a: 1');
   await follow('/reloaded.yaml', z.object({ a: z.number().max(1) }));
-  expect((await run('config set /reloaded.yaml a 2')).errors).not.toContain('copies');
+  expect((await run('config set /reloaded.yaml a 2')).errors).not.toContain('one process');
   await follow('/reloaded.yaml', z.object({ a: z.number() }));
   expect((await run('config set /reloaded.yaml a 2')).errors).toContain(
-    `2 of the programs are copies in one process (pid ${process.pid}, `,
+    `2 of the programs are separate calls in one process (pid ${process.pid}, `,
   );
-  expect((await run('config set /reloaded.yaml a 0')).output).not.toContain('copies');
+  expect((await run('config set /reloaded.yaml a 0')).output).not.toContain('one process');
 });
 
 test.each(['/previous.yaml', '/previous/'])(

@@ -98,6 +98,11 @@ test('config status lists the rejected documents, for those who may read them', 
       output: expect.stringMatching(/\/status\/bad\.yaml +shop .*must be positive/),
     });
   expect(await run('config status /status/good.yaml')).toMatchObject({ status: 0 });
+  expect(await run('config status /status/nope.yaml')).toMatchObject({
+    status: 1,
+    output: expect.stringMatching(/ has no such document\n$/),
+    errors: 'doozer: /status/nope.yaml does not exist\n',
+  });
   expect((await run('config status /status --min-programs 2')).errors).toContain(
     '1 program responded',
   );

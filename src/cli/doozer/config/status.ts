@@ -20,7 +20,12 @@ import { findShortage, getWaitMs } from './requirements.ts';
 const toSortKey = ({ address, name, path }: ConfigProgram): string =>
   `${path}\0${name}\0${address}`;
 
+/** A call of `configs` accepts that a match does not exist. */
+const isAbsent = ({ isDocument, revision, verdict }: ConfigProgram): boolean =>
+  verdict === 'accepts' && isDocument && revision === 0;
+
 function describeState(program: ConfigProgram): string {
+  if (isAbsent(program)) return 'has no such document';
   if (program.verdict === 'rejects')
     return `rejects the stored value: ${listProblems(program).join('; ')}`;
   return program.verdict === 'accepts' ? 'current' : 'no response';
@@ -93,6 +98,8 @@ export async function showStatus(
   }
   const shortage = findShortage(context, result);
   if (shortage !== null) context.printNotice(`doozer: ${shortage}`);
-  if (shortage !== null || hasRejection(result)) return status.not;
+  const isMissing = programs.some((one) => one.path === path && isAbsent(one));
+  if (isMissing) context.printNotice(`doozer: ${path} does not exist`);
+  if (shortage !== null || isMissing || hasRejection(result)) return status.not;
   return isUnanimous(result) ? status.done : status.unconfirmed;
 }
