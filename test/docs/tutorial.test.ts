@@ -12,7 +12,7 @@ import { startShell } from './shell.ts';
 
 const tutorialPorts = ['8046', '8047', '8048', '3001', '3002'];
 /** Read-only commands whose output depends on background processes. The test repeats them. */
-const polledCommand = /^(doozer (status|services)|cat )/;
+const polledCommand = /^(doozer (status|find)|cat |grep )/;
 const savedProgram = /Save this as `(.+?)`:\n\n```ts\n(.*?)^```/gms;
 
 /** Returns each `$` line of the `console` blocks, with the output shown below it. */

@@ -35,21 +35,6 @@ test('recipes.md links to every recipe', () => {
   for (const name of readdirSync(directory)) expect(page).toContain(`(recipes/${name})`);
 });
 
-test('the configuration recipe follows changes, and survives an invalid value @slow', async () => {
-  const path = '/config/shop.yaml';
-  await client.set(path, 'currency: EUR');
-  const config = run('config');
-  await config.prints('{"currency":"EUR","discount":0}');
-  await client.set(path, 'discount: 0,1');
-  await config.prints('stays as it is: Invalid value at /config/shop.yaml: discount');
-  await client.set(path, 'currency: EUR\ndiscount: 0.1');
-  await config.prints('{"currency":"EUR","discount":0.1}');
-  await withBacklog(config, path, 'discount: 0.2');
-  await config.prints('{"currency":"USD","discount":0.2}');
-  config.kill();
-  await run('config').prints('{"currency":"USD","discount":0.2}');
-});
-
 test('the feature flag recipe enables a flag for a percentage of the users @slow', async () => {
   const flags = run('flags', 'new-cart', 'ada');
   await flags.prints('off');
@@ -162,23 +147,4 @@ test('a job whose worker died is run by another one', async () => {
   await lease.release();
   await worker.prints('does orphan');
   expect(worker.lines()).toEqual(['does free', 'does orphan']);
-});
-
-test('the rate limiter allows only the limit out of a burst, and its counter expires @slow', async () => {
-  const request = (max = '3') => run('limit', 'Eve <eve@example.com>', max).ended;
-  const results = await Promise.all(Array.from({ length: 5 }, () => request()));
-  const denied = expect.stringMatching(/^too many; retry after ([1-5]?[0-9]|60) s\n0$/);
-  expect(results.sort()).toEqual([...Array(3).fill('allowed\n0'), denied, denied]);
-  // The process that created the counter has exited.
-  const [counter] = await client.walk('/rate/**').toArray();
-  expect(counter.leftMs).toBeLessThanOrEqual(60_000);
-  await client.delete(counter.path);
-  expect(await request()).toBe('allowed\n0');
-  await client.set(counter.path, '9');
-  expect(await request()).toBe('too many; retry after 60 s\n0');
-  expect((await client.get(counter.path)).lease).not.toBe(0);
-  expect(await request()).toEqual(denied);
-  expect(await request('many')).toMatch(/^usage: .*\n1$/);
-  await client.set(counter.path, 'no number');
-  expect(await request()).toMatch(/^denied: .*\n1$/);
 });

@@ -3,10 +3,10 @@ import { expect } from 'vitest';
 import { put, when } from '../../../src/client/index.ts';
 import { locateRecipe } from '../../recipes/run.ts';
 import { eventually } from '../../support/until.ts';
-import { checkEffect, checkRead } from '../rules.ts';
+import { checkRead } from '../rules.ts';
 import type { Outage } from '../table.ts';
-import { followRow, type Rows, type Tools, untilEnded, untilNotQuiet } from './kinds.ts';
-import { followOutput, hasFailed, type Program, startAround, startScript } from './programs.ts';
+import { type Rows, type Tools, untilEnded, untilNotQuiet } from './kinds.ts';
+import { hasFailed, type Program, startAround, startScript } from './programs.ts';
 
 const startRecipe = (tools: Tools, name: string, ...args: string[]) =>
   startScript(tools, locateRecipe(name), ...args);
@@ -29,20 +29,6 @@ const countFiles = ({ cluster }: Tools, glob: string) =>
   cluster.use(async (client) => (await client.walk(glob).toArray()).length);
 
 export const recipeRows: Rows = {
-  config: followRow({
-    write: (client, mark) => client.set('/config/shop.yaml', `currency: "${mark}"\ndiscount: 0.1`),
-    sees: 'the latest value',
-    mustResume: true,
-    start: (tools, { column }) => {
-      const config = startRecipe(tools, 'config');
-      const usedDefault = () => config.getOutput().includes('"discount":0}');
-      return {
-        ...followOutput(config),
-        check: () => checkRead(column, usedDefault() ? 'missing' : 'found'),
-      };
-    },
-  }),
-
   flags: async (tools, outage) => {
     const start = () => startRecipe(tools, 'flags');
     const flags = await startAround(outage, start, ({ getOutput }) => getOutput() !== '');
@@ -66,14 +52,6 @@ export const recipeRows: Rows = {
       const isOtherQuiet = other !== null && !hasFailed(other) && !names.includes('two');
       return names.includes('one') && !isOtherQuiet && (await countFiles(tools, '/report')) > 0;
     });
-  },
-
-  limit: async (tools, outage) => {
-    let limit = null as unknown as Program;
-    await outage.around(() => (limit = startRecipe(tools, 'limit')));
-    await untilEnded(limit.ended);
-    if (!hasFailed(limit))
-      checkEffect(outage.column, 'done', (await countFiles(tools, '/rate/**')) > 0);
   },
 
   queue: async (tools, outage) => {
