@@ -1,4 +1,4 @@
-// `npm run generate`: rewrites the API pages, the man pages and the table of doubts from the source.
+// `npm run generate`: rewrites the API pages and the man pages from the source.
 import { ensureInstalled, runNode } from './lib/ensure.mjs';
 
 await ensureInstalled();

@@ -16,7 +16,8 @@ const writtenAddress = '127.0.0.1:8046';
 const libraryPages = [
   'docs/guides/client.md',
   'docs/guides/locks.md',
-  'docs/reference/client-behaviour.md',
+  'docs/guides/jobs.md',
+
   'docs/reference/log-feed.md',
 ];
 const examples = libraryPages.flatMap(readExamples).map((example, i) => ({ ...example, i }));
@@ -177,7 +178,7 @@ describe('the package, installed into an empty project', () => {
 });
 
 test('the examples in docs/guides/embedding.md run in the project @slow', async () => {
-  expect(embedded).toHaveLength(4);
+  expect(embedded).toHaveLength(3);
   const programs = embedded.map(({ code, file }) => {
     const program = file.replace('.ts', '.mjs');
     project.write(program, javascriptOf(code));

@@ -33,11 +33,10 @@ test('docs/reference/protocol.md gives every request the same number as the gold
   for (const row of rows) expect(page).toContain(row);
 });
 
-test("docs/reference/protocol.md lists the legacy protocol's verbs and errors with their numbers", () => {
-  for (const [verb, number] of Object.entries(doozerVerbs)) {
-    expect(page).toContain(`| ${verb} ${number} |`);
-  }
-  for (const [error, number] of Object.entries(doozerErrors)) {
-    expect(page).toMatch(new RegExp(`\\b${error} ${number}\\b`));
-  }
+test("doozer-protocol(7) lists the legacy protocol's verbs and errors with their numbers", () => {
+  const lines = read('docs/reference/man/doozer-protocol.7')
+    .replaceAll(/\\f[BIR]/g, '')
+    .split('\n');
+  for (const [name, number] of Object.entries({ ...doozerVerbs, ...doozerErrors }))
+    expect(lines).toContain(`${name} ${number}`);
 });

@@ -1,26 +1,22 @@
-// The table of doubts in the manual.
+// The section of doozer(1) that lists every doubt.
 import { type Doubt, doubts, listDoubts } from '../../src/cli/index.ts';
+import { bold, definition, fillParagraph } from './roff.ts';
 
-export const doubtsPage = 'docs/reference/command-line.md';
-const heading = '| Commands | Proceed even if | Option | Also `--force` |';
+const introduction = `A command refuses if it suspects a mistake. Each of these options lifts one such doubt,
+in the commands that follow it.`;
 
-function formatRows(name: string, { when, forced = [], commands = [] }: Doubt): string[] {
-  const byCells = Map.groupBy([...forced, ...commands], (command) => {
+function formatItems(name: string, { when, forced = [], commands = [] }: Doubt): string[] {
+  const byOption = Map.groupBy([...forced, ...commands], (command) => {
     const doubt = listDoubts(command).find((one) => one.name === name);
     const isAlsoForced = doubt?.isLiftedByForce && doubt.advice !== '--force';
-    return `\`${doubt?.advice}\` | ${isAlsoForced ? 'Yes ' : ''}|`;
+    return `${doubt?.advice}${isAlsoForced ? ', or --force' : ''}`;
   });
-  const condition = when.replaceAll(/--[a-z-]+/g, '`$&`');
-  return [...byCells].map(
-    ([cells, names]) =>
-      `| ${names.map((one) => `\`${one}\``).join(', ')} | ${condition} | ${cells}`,
+  return [...byOption].map(([option, names]) =>
+    definition(bold(option), `${names.join(', ')}: proceed even if ${when}.`),
   );
 }
 
-/** Returns the page with a current table. */
-export function withDoubtsTable(page: string): string {
-  const rows = Object.entries(doubts).flatMap(([name, doubt]) => formatRows(name, doubt));
-  const start = page.indexOf(heading);
-  const table = [heading, '|---|---|---|---|', ...rows].join('\n');
-  return page.slice(0, start) + table + page.slice(page.indexOf('\n\n', start));
+export function formatDoubts(): string {
+  const items = Object.entries(doubts).flatMap(([name, doubt]) => formatItems(name, doubt));
+  return [fillParagraph(introduction), ...items].join('\n');
 }

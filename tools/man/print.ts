@@ -1,15 +1,12 @@
-// Writes the man pages and the table of doubts (`npm run generate`).
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+// Writes the man pages (`npm run generate`).
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { releaseVersion } from '../../src/cli/index.ts';
-import { doubtsPage, withDoubtsTable } from './doubts.ts';
 import { folder, pages } from './pages.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 mkdirSync(join(top, folder), { recursive: true });
 const all = Object.entries(pages(releaseVersion()));
 for (const [file, text] of all) writeFileSync(join(top, folder, file), text);
-const page = join(top, doubtsPage);
-writeFileSync(page, withDoubtsTable(readFileSync(page, 'utf8')));
 console.log(`${folder}: ${all.length} pages written`);

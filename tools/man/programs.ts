@@ -1,4 +1,5 @@
 // doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
+
 import type { Command } from 'commander';
 import {
   createDoozerdProgram,
@@ -10,6 +11,7 @@ import {
   formatHelp,
   listCommandPath,
 } from '../../src/cli/index.ts';
+import { formatDoubts } from './doubts.ts';
 import { body, bold, definition, escapeRoff, italic, page, type Section, seeAlso } from './roff.ts';
 
 const doozerDescription = `An option's value is the next word or follows "=". One-letter switches can be combined, as in "rm -rf". A long
@@ -124,6 +126,7 @@ export function doozerPage(version: string): string {
     ['DESCRIPTION', body(`${manner}\n\n${doozerDescription}`)],
     ['OPTIONS', optionList(program)],
     ['COMMANDS', commandList(program).join('\n')],
+    ['INSISTING', formatDoubts()],
     ['EXIT STATUS', body(doozerStatuses)],
     ['ERRORS', body(doozerErrors)],
     ['ENVIRONMENT', body(environment)],

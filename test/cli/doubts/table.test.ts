@@ -1,11 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { createProgram } from '../../../src/cli/doozer/program.ts';
 import { createDoozerdProgram } from '../../../src/cli/doozerd/program.ts';
 import { listCommands } from '../../../src/cli/kit/arguments/command-line.ts';
 import { toTableName } from '../../../src/cli/kit/doubts/insistence.ts';
 import { doubts } from '../../../src/cli/kit/doubts/table.ts';
-import { doubtsPage, withDoubtsTable } from '../../../tools/man/doubts.ts';
 import { configCases } from './config-cases.ts';
 import { fileCases } from './file-cases.ts';
 import { testDoubts } from './harness.ts';
@@ -54,9 +53,4 @@ test('the table names only commands that exist', () => {
     ...commands,
   ]);
   expect(named.filter((name) => !existing.includes(name))).toEqual([]);
-});
-
-test('the manual has the current table (npm run generate)', () => {
-  const page = readFileSync(doubtsPage, 'utf8');
-  expect(page).toBe(withDoubtsTable(page));
 });

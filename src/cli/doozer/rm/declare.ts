@@ -16,7 +16,7 @@ An empty variable may produce "/" or a trailing slash, so these need that confir
 ${limits.transactionOperationsMax} files of a directory are deleted atomically, and more in several steps. Files that are written during the deletion
 are kept and listed on standard error, and the exit status is 1. --recursive never deletes files in /ctl.
 
-${checkHelp} --recursive checks nothing.
+${checkHelp}
 
 With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for each path.`)
     .option('-r, --recursive', 'delete directories and everything below them')

@@ -8,7 +8,7 @@ import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { counters, gauges, histograms } from '../../../../src/server/api/listeners/metrics.ts';
-import { formatMetricRow } from '../../../support/metric-rows.ts';
+import { formatMetricRow, readMetricRows } from '../../../support/metric-rows.ts';
 import { hasPrograms } from '../../../support/programs.ts';
 import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
@@ -156,19 +156,17 @@ test('/readyz gives the reason in its body when the node is not ready', async ()
   expect(await ask()).toBe('503 condemned\n');
 });
 
-test('docs/reference/metrics.md lists exactly the exported metrics, with their help texts', async () => {
+test('docs/reference/metrics.md lists exactly the exported metrics, with their labels', async () => {
   const served = await open();
   const own = namesIn((await scrape(served)).text).filter((name) => name.startsWith('doozer_'));
-  const rows = read('docs/reference/metrics.md')
-    .split('\n')
-    .filter((line) => /^\| `doozer_(?!gateway_|proxy_)/.test(line));
+  const rows = readMetricRows(/^doozer_(?!gateway_|proxy_)/);
   const metricsByKind = { gauge: gauges, counter: counters, histogram: histograms };
   expect(rows).toEqual(
     Object.entries(metricsByKind).flatMap(([kind, metrics]) =>
       metrics.map((metric) => formatMetricRow({ ...metric, kind })),
     ),
   );
-  expect(rows.map((row) => row.split('`')[1])).toEqual(own);
+  expect(rows.map((row) => row.split(/[ {]/)[1])).toEqual(own);
 });
 
 test.each([
