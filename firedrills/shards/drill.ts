@@ -79,6 +79,7 @@ export async function drill(
         kind === 'hangs' ? { moved: [1, 2], fenced: first } : { moved: [0], restarted: 1 };
       return { among: fleet, ...outcome };
     });
+  await workers.observe('the next trial of that shard', () => ({ among: fleet, moved: [1] }));
   await workers.observe('a wrong count and a repeated name', async () => {
     const [wrong, twin] = [workers.start('wrong', { ...settings, count: 32 }), startStable('a')];
     await once(wrong.child, 'close');
