@@ -7,6 +7,7 @@ import { kubernetesCases } from './etcd/kubernetes.mjs';
 import { smallKeyCases } from './etcd/small-keys.mjs';
 import { expiringCases } from './expiring.mjs';
 import { failoverCases } from './failover.mjs';
+import { featureCases } from './features.ts';
 import { gatewayCases } from './gateway.mjs';
 import { growthCases } from './growth.mjs';
 import { httpWatchesCase } from './http-watches.mjs';
@@ -45,6 +46,7 @@ import { webViewCases } from './web-view.mjs';
  */
 export const cases = [
   ...libraryCases,
+  ...featureCases,
   ...trafficCases,
   ...putCostCases,
   putCallsCase,
@@ -85,6 +87,7 @@ export const cases = [
 /** Names that `--cases` accepts for several cases. */
 export const groups = {
   expiring: expiringCases.map(({ name }) => name),
+  features: featureCases.map(({ name }) => name),
   library: libraryCases.map(({ name }) => name),
   limits: limitCases.map(({ name }) => name),
   neighbours: neighbourCases.map(({ name }) => name),
