@@ -11,6 +11,11 @@ const missingItemsMax = 16;
 
 const ordinaryProperty = { configurable: true, enumerable: true, writable: true };
 
+// Most parts are files, which share these.
+const noChildren: ReadonlyMap<string, Part> = new Map();
+const noItems: readonly Part[] = [];
+const absent: readonly Shape[] = ['absent'];
+
 /** A file, a directory, or a key that is not stored. */
 export class Part {
   readonly name: string;
@@ -19,18 +24,18 @@ export class Part {
   readonly path: string;
   readonly depth: number;
   readonly parent: Part | null;
-  readonly children = new Map<string, Part>();
+  #children: Map<string, Part> | null = null;
   /** The children that have an `unescapedName`, by that name. */
   escapedChildren: Map<string, Part> | null = null;
   /** The children in the order of their numbers, if they may be a list with gaps. */
-  items: readonly Part[] = [];
+  items = noItems;
   /** The index of this part in the `items` of its parent. */
   position = 0;
   /** The content of a file, or `null` if it is not text. */
   readonly text: string | null;
   /** The readings of a file, or `null` for other parts. */
   readings: readonly unknown[] | null;
-  shapes: readonly Shape[] = ['absent'];
+  shapes = absent;
   /** The index of the current reading or shape. */
   choice = 0;
   /** The schema's message for each choice that it has rejected. */
@@ -49,9 +54,14 @@ export class Part {
     this.text = this.readings?.find((reading) => typeof reading === 'string') ?? null;
   }
 
+  get children(): ReadonlyMap<string, Part> {
+    return this.#children ?? noChildren;
+  }
+
   addChild(name: string, body: Uint8Array | null): Part {
     const child = new Part(this, name, body);
-    this.children.set(name, child);
+    this.#children ??= new Map();
+    this.#children.set(name, child);
     return child;
   }
 
@@ -124,10 +134,13 @@ export async function buildParts(
 ): Promise<Part> {
   const root = new Part(null, directory, null);
   const addFile = ({ body, path }: StoredFile): void => {
-    const names = path.slice(directory.length + 1).split('/');
     let part = root;
-    for (const [i, name] of names.entries())
-      part = part.children.get(name) ?? part.addChild(name, i === names.length - 1 ? body : null);
+    for (let start = directory.length + 1; start > 0;) {
+      const end = path.indexOf('/', start);
+      const name = path.slice(start, end === -1 ? undefined : end);
+      part = part.children.get(name) ?? part.addChild(name, end === -1 ? body : null);
+      start = end + 1;
+    }
   };
   await visitInTurns(files, addFile, nextTurn);
   const completePart = (part: Part): void => {
@@ -158,7 +171,7 @@ function setShapes(directory: Part): void {
 
 /** Reverses `import --escape-keys`, which writes bytes as `=XX` and the empty key as `=`. */
 function unescapeName(name: string): string | null {
-  if (!/^(?:[^=]|=[\dA-F]{2})*$/.test(name) || !name.includes('=')) return name === '=' ? '' : null;
+  if (!name.includes('=') || !/^(?:[^=]|=[\dA-F]{2})*$/.test(name)) return name === '=' ? '' : null;
   try {
     return decodeURIComponent(name.replaceAll('=', '%'));
   } catch {

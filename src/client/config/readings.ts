@@ -12,8 +12,21 @@ const numberPattern = /^(?:[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+
 /** The start of a string, list or object in JSON. An exception for each other file would be slow. */
 const jsonPattern = /^\s*["[{]/;
 
+/** Each update of a directory needs the readings of all its files, of which few have changed. */
+const readingsByBody = new WeakMap<Uint8Array, readonly unknown[]>();
+
 /** Returns the readings in the order in which to try them. Text is usually first, so that digits can stay a string. */
-export function listReadings(body: Uint8Array): unknown[] {
+export function listReadings(body: Uint8Array): readonly unknown[] {
+  const known = readingsByBody.get(body);
+  if (known !== undefined) return known;
+  const readings = parseReadings(body);
+  // A schema or a program may change an object.
+  if (readings.every((one) => typeof one !== 'object' || one === null))
+    readingsByBody.set(body, readings);
+  return readings;
+}
+
+function parseReadings(body: Uint8Array): unknown[] {
   const text = decodeText(body);
   if (text === null) return [body];
   const word = text.trim().toLowerCase();
