@@ -83,14 +83,14 @@ describe.runIf(hasBrowser)('the command line and the page agree on', () => {
   });
 
   test("a password in a check's reason", async () => {
-    const reason = 'cannot reach postgres://app:hunter2@db';
+    const reason = 'cannot reach postgres://app:hunter2@db with password=hunter3';
     await site.client.setJson('/service/db/a', {
       address: '10.0.0.1:80',
       static: true,
       state: 'failing',
       reason,
     });
-    const masked = 'postgres://app:(hidden)@db';
+    const masked = 'postgres://app:(hidden)@db with password=(hidden)';
     expect((await run('services', 'db')).text).toContain(masked);
     const page = await site.openShared('/$services/db/');
     expect(await page.textContent('.rows .reason')).toContain(masked);

@@ -7,7 +7,7 @@ import {
   type Prng,
   utf8,
 } from '../../base/index.ts';
-import { maskSecretsInMessage } from '../../core/secrets/index.ts';
+import { maskSecretsInReason } from '../../core/secrets/index.ts';
 import {
   checkServiceName,
   formatInstance,
@@ -137,7 +137,7 @@ export function validateInstance(
       `Cannot register: with its state, the instance would have more than ${limits.serviceFileBytesMax} bytes; shorten its meta or tags by ${excessBytes}`,
     );
   }
-  return { id, instance: { ...instance, reason: maskSecretsInMessage(reason) } };
+  return { id, instance: { ...instance, reason: maskSecretsInReason(reason) } };
 }
 
 function validateAddress(given: string): string {
@@ -216,7 +216,7 @@ export class ActiveRegistration implements Registration {
     this.#instance = {
       ...this.#instance,
       state,
-      reason: maskSecretsInMessage(reason).slice(0, reasonLengthMax),
+      reason: maskSecretsInReason(reason).slice(0, reasonLengthMax),
       portTaken,
     };
     this.#wakeSyncLoop();

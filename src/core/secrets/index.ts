@@ -10,6 +10,7 @@ export {
   type LineMasker,
   maskSecrets,
   maskSecretsInMessage,
+  maskSecretsInReason,
   maskVersions,
   secretMask,
   splitLines,

@@ -48,6 +48,20 @@ function findAnchoredSecrets(text: string, fields: readonly Span[]): Span[] {
 export const maskSecretsInMessage = (text: string): string =>
   replaceSpans(text, mergeSpans(findSecretPatterns(text)), () => secretMask);
 
+/** A colon before plain words continues a sentence, as in `invalid token: it has expired`. */
+const sentenceColon = /(?<=\w):(?= [A-Za-z]+ [A-Za-z])/g;
+
+/** Also masks the values of secret fields, for a text that another program wrote, such as a check's output. */
+export const maskSecretsInReason = (text: string): string =>
+  replaceSpans(
+    text,
+    mergeSpans([
+      ...findSecretFields(text.replace(sentenceColon, ';')),
+      ...findSecretPatterns(text),
+    ]),
+    () => secretMask,
+  );
+
 function mergeSpans(spans: Span[]): Span[] {
   const merged: { start: number; end: number }[] = [];
   for (const { start, end } of spans.sort((a, b) => a.start - b.start)) {

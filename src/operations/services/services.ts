@@ -1,5 +1,5 @@
 import { applyServiceChange, type Client } from '../../client/index.ts';
-import { maskSecretsInMessage } from '../../core/secrets/index.ts';
+import { maskSecretsInReason } from '../../core/secrets/index.ts';
 import {
   excludesAddress,
   explainInstance,
@@ -45,4 +45,4 @@ export const findExcludedAddresses = (instances: readonly ListedInstance[]): Set
 
 /** Returns why an instance is in its state. A check may quote a URL or a response, so secrets are masked. */
 export const describeInstance = (listed: ListedInstance, excluded: ReadonlySet<string>): string =>
-  maskSecretsInMessage(explainInstance(listed, excluded));
+  maskSecretsInReason(explainInstance(listed, excluded));

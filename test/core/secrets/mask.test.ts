@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
 import { previewBody } from '../../../src/core/secrets/excerpts.ts';
-import { maskSecrets, maskVersions } from '../../../src/core/secrets/index.ts';
+import { maskSecrets, maskSecretsInReason, maskVersions } from '../../../src/core/secrets/index.ts';
 
 const random = 'q7Zr2Lm9Xw4Tb8Kd1Vn6';
 
@@ -119,6 +119,20 @@ test('marks a secret that has moved to another field', () => {
   expect(maskVersions('/env', ['TOKEN=b\nOLD_TOKEN=a', 'TOKEN=b\nOLD_TOKEN=b'])?.[1]).toContain(
     'OLD_TOKEN=(hidden, changed)',
   );
+});
+
+test.each([
+  'login failed password=«hunter3»',
+  'login failed: password: «hunter3»',
+  'invalid token: it has expired; DB_PASSWORD="«two words»" was sent',
+  'status 401: {"apiKey":"«hunter3»","user":"app"}',
+  'GET /health?token=«hunter3»&full=1 timed out',
+  'cannot reach postgres://app:«hunter3»@db',
+  'password authentication failed for user "app": token_ttl=5',
+])('masks the reason %s', (reason) => {
+  const masked = reason.replace(/«.*»/, '(hidden)');
+  expect(maskSecretsInReason(reason.replace(/[«»]/g, ''))).toBe(masked);
+  expect(maskSecretsInReason(masked)).toBe(masked);
 });
 
 // Quadratic time would exceed the test's timeout.
