@@ -22,7 +22,7 @@ export type { ConfigsChange } from './config/many/live-documents.ts';
 export { setPromiseGuard } from './config/promise-guard.ts';
 export { InvalidValueError, type Schema } from './config/schema.ts';
 export type { ConfigOptions } from './config/start.ts';
-export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
+export { type Event, type FileContent, WalkedFile } from './data/bodies.ts';
 export type { ListingOrEvent } from './data/changes.ts';
 export { streamChanges, walkTogether } from './data/changes.ts';
 export { adviseOnEtcdNamesakes } from './data/etcd-namesakes.ts';

@@ -10,6 +10,7 @@ import {
 } from '../../core/locks/index.ts';
 import { comparePaths, compileGlob, isInEtcd, type Path } from '../../core/paths/index.ts';
 import { ignoreErrors } from '../errors.ts';
+import { walkPastDamage } from '../files/damaged.ts';
 import { type JobReport, readJobs, toJobPath } from './jobs.ts';
 
 type WalkedEntry = QueueEntry & { readonly file: WalkedFile };
@@ -56,27 +57,34 @@ export async function findQueues(
   const queues = new Map<string, LockQueue<WalkedEntry>>();
   const seen = new Set<string>();
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
-  const addFiles = async (files: AsyncIterable<WalkedFile>): Promise<void> => {
-    for await (const file of files) {
-      const { path, revision: changed, lease } = file;
+  const addFile = (file: WalkedFile): void => {
+    const { path, revision: changed, lease } = file;
+    const created = file.etcdCreated ?? file.created;
+    const isLeased = isLeasedForLocks(path, lease);
+    const etcdLeaseId = etcdLeaseIds?.get(lease);
+    const placement = locateEntry({ path, created, changed, isLeased, etcdLeaseId });
+    if (placement === null || seen.has(path)) return;
+    seen.add(path);
+    addToQueue(queues, Object.assign(placement, { path, file }));
+  };
+  const addFiles = async (glob: string, at?: number): Promise<number> => {
+    const etcdFiles: WalkedFile[] = [];
+    const visit = (file: WalkedFile): void => {
+      const { path, lease } = file;
       if (toJobPath(path) !== null) jobMarkers.set(path, file);
-      const created = file.etcdCreated ?? file.created;
-      const isLeased = isLeasedForLocks(path, lease);
-      if (isLeased && isInEtcd(path)) etcdLeaseIds ??= await readEtcdLeaseIds(client);
-      const etcdLeaseId = etcdLeaseIds?.get(lease);
-      const placement = locateEntry({ path, created, changed, isLeased, etcdLeaseId });
-      if (placement === null || seen.has(path)) continue;
-      seen.add(path);
-      addToQueue(queues, { ...placement, path, file });
-    }
+      if (!isInEtcd(path)) addFile(file);
+      else if (isLeasedForLocks(path, lease) && /\/[0-9a-f]+=$/.test(path)) etcdFiles.push(file);
+    };
+    const revision = await walkPastDamage(client, glob, visit, at);
+    if (etcdFiles.length > 0) etcdLeaseIds ??= await readEtcdLeaseIds(client);
+    for (const file of etcdFiles) addFile(file);
+    return revision;
   };
 
   const below = selection === '/' ? '/**' : `${selection}/**`;
-  const listing = client.walk(below);
-  await addFiles(listing);
-  const options = listing.at === null ? {} : { revision: listing.at };
+  const revision = await addFiles(below);
   const addReadable = (glob: string) =>
-    addFiles(client.walk(glob, options)).catch(ignoreErrors('ERR_ACCESS_DENIED'));
+    addFiles(glob, revision).catch(ignoreErrors('ERR_ACCESS_DENIED'));
   await addReadable(selection);
   const selectedPaths = new Set(seen);
 

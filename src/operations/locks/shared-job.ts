@@ -19,6 +19,7 @@ import {
 } from '../../core/locks/index.ts';
 import { maskSecrets } from '../../core/secrets/index.ts';
 import { ignoreErrors } from '../errors.ts';
+import { walkPastDamage } from '../files/damaged.ts';
 
 export type ShardReport = {
   readonly name: string;
@@ -57,8 +58,13 @@ const toBaseName = (path: string): string => path.slice(path.lastIndexOf('/') + 
 /** Returns `null` if `path` has no such job. */
 export async function readSharedJob(client: Client, path: string): Promise<SharedJobReport | null> {
   const root = path === '/' ? '' : path;
-  const walk = async (glob: string): Promise<WalkedFile[]> =>
-    (await client.walk(glob).toArray().catch(ignoreErrors('ERR_ACCESS_DENIED'))) ?? [];
+  const visitFiles = (glob: string, visit: (file: WalkedFile) => void) =>
+    walkPastDamage(client, glob, visit).catch(ignoreErrors('ERR_ACCESS_DENIED'));
+  const walk = async (glob: string): Promise<WalkedFile[]> => {
+    const found: WalkedFile[] = [];
+    await visitFiles(glob, (file) => found.push(file));
+    return found;
+  };
   const prefix = `${root}/${shareDirectoryName}/`;
   const [files, [layoutFile], failureFiles] = await Promise.all([
     walk(`${prefix}*/*`),
@@ -81,12 +87,9 @@ export async function readSharedJob(client: Client, path: string): Promise<Share
   if (division === null) return null;
 
   const savedMsByName = new Map<string, number | null>();
-  const checkpoints = client.walk(`${root}/${toCheckpointsName(layout?.generation ?? 0)}/*`);
-  const readTimes = async (): Promise<void> => {
-    for await (const file of checkpoints)
-      savedMsByName.set(toBaseName(file.path), file.by?.time ?? null);
-  };
-  await readTimes().catch(ignoreErrors('ERR_ACCESS_DENIED'));
+  await visitFiles(`${root}/${toCheckpointsName(layout?.generation ?? 0)}/*`, (file) =>
+    savedMsByName.set(toBaseName(file.path), file.by?.time ?? null),
+  );
   const failuresByName = new Map(
     failureFiles.map((file) => [toBaseName(file.path), parseShardFailures(file.text())]),
   );

@@ -1,6 +1,7 @@
 import { decodeUtf8, isExpiry, limits, noLease } from '../../base/index.ts';
 import { locksDirectory, workersDirectoryName } from '../../core/locks/index.ts';
 import { isKubernetesSecret, maskSecrets, secretMask } from '../../core/secrets/index.ts';
+import { DamagedFile } from '../../operations/files/damaged.ts';
 import { type FoundQueue, findQueues } from '../../operations/locks/find-locks.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';
 import { formatClient } from '../../protocol/native/index.ts';
@@ -20,6 +21,7 @@ type MaySeeLease = (id: number) => boolean;
 const previewBytes = 8 * limits.webReportTextMax;
 
 function previewValue({ file, path }: Entry): string {
+  if (file instanceof DamagedFile) return file.text();
   const text = decodeUtf8(file.body.subarray(0, previewBytes));
   return isKubernetesSecret(text) ? secretMask : truncateText(maskSecrets(path, text));
 }

@@ -6,6 +6,7 @@ import {
 } from '../../../base/index.ts';
 import type { WalkedFile } from '../../../client/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../../core/paths/index.ts';
+import { DamagedFile } from '../../../operations/files/damaged.ts';
 import { findLocks } from '../../../operations/locks/find-locks.ts';
 import { findPrograms } from '../../../operations/locks/lock-programs.ts';
 import { formatClient, writtenByField } from '../../../protocol/native/index.ts';
@@ -28,7 +29,8 @@ export const locks: Action = async ({ connect, isJson, printNotice, print, termi
   for (const { file, isHeld } of entries) {
     const program = programByPath?.get(file.path);
     if (isJson) {
-      const value = bytesField('value', file.body);
+      const value =
+        file instanceof DamagedFile ? { unreadable: true } : bytesField('value', file.body);
       await print('', {
         path: file.path,
         held: isHeld,

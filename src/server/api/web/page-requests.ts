@@ -9,6 +9,7 @@ function classify(request: NativeRequest): 'reading' | 'editing' | null {
   switch (request.kind) {
     case 'get':
     case 'stat':
+    case 'list':
     case 'walk':
     case 'history':
     case 'watch':

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterError } from '../../../../src/base/index.ts';
 import { eventFiles, StoredFile } from '../../../../src/core/tree/index.ts';
+import { fetchReport } from '../../../web/page-client.ts';
 import { serveAllPorts } from '../http/support/all-ports.ts';
 import { sendRequest } from '../http/support/request.ts';
 import { StreamClient } from '../listeners/support/web.ts';
@@ -59,6 +60,21 @@ test('the routes load evicted values, and a damaged one fails only its request',
   });
   expect((await get('/$directory?path=/lock')).status).toBe(503);
   expect((await get('/lock/?plain')).text).toContain('7 bytes');
+});
+
+test('a damaged value hides no lock', async () => {
+  const { at, node } = await serveAllPorts();
+  const names = ['a', 'b/c/d', 'b/c/e', 'b/f', 'b-c', 'g', 'h/i', 'j'];
+  const damaged = ['a', 'b/c/e', 'b/f', 'h/i', 'j'];
+  for (const name of names) {
+    const body = damaged.includes(name) ? 'damaged' : name;
+    await sendRequest(at('main'), `PUT /v1/tree/lock/${name}?length=1m`, { body });
+  }
+  evictValues(node);
+  const { page } = await fetchReport(`127.0.0.1:${at('web').port}`, { name: 'locks' });
+  expect(page.rows.map(({ path, holder }) => [path, holder.value])).toEqual(
+    names.sort().map((name) => [`/lock/${name}`, damaged.includes(name) ? '(unreadable)' : name]),
+  );
 });
 
 test('a page shows evicted values in lists and files', async () => {

@@ -119,7 +119,7 @@ test('the port serves exactly these kinds of request', () => {
       )
       .sort();
   const reading =
-    'cancel connections credit get health history lease leaseList ping quotas rev stat usage walk watch'.split(
+    'cancel connections credit get health history lease leaseList list ping quotas rev stat usage walk watch'.split(
       ' ',
     );
   expect(list(false)).toEqual(reading);
