@@ -15,6 +15,8 @@ export async function loadOperations(): Promise<Operations> {
   return loaded;
 }
 
+export const getLoadedOperations = (): Operations | null => loaded;
+
 /** Call when the stream has reconnected, because the cluster or the user's permissions may have changed. */
 export const resetOperations = (): void => loaded?.resetReader();
 

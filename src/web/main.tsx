@@ -14,11 +14,10 @@ import { recoverFocus } from './focus.ts';
 import { formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
-import { loadOperations, resetOperations } from './load-operations.ts';
+import { getLoadedOperations, loadOperations, resetOperations } from './load-operations.ts';
 import { isDirectory, Model, type OpenList } from './model.ts';
 import { ancestorPaths, baseName, isPath, parentPath, parseLocation, toUrl } from './paths.ts';
 import { Refresher } from './reports/refresher.ts';
-import { ReportView } from './reports/report-view.tsx';
 import {
   OpenReport,
   parseReportUrl,
@@ -337,17 +336,22 @@ function App({ nowMs }: FrameProps) {
         {openReport.query === null ? (
           <SplitView nowMs={nowMs} />
         ) : (
-          <ReportView
-            model={model}
-            open={openReport}
-            query={openReport.query}
-            nowMs={nowMs}
-            refine={refine}
-            navigate={navigate}
-          />
+          <ReportPage query={openReport.query} nowMs={nowMs} />
         )}
       </div>
     </>
+  );
+}
+
+function ReportPage({ query, nowMs }: FrameProps & { readonly query: ReportQuery }) {
+  const ReportView = getLoadedOperations()?.ReportView;
+  if (ReportView !== undefined)
+    return <ReportView {...{ model, open: openReport, query, nowMs, refine, navigate }} />;
+  const { error } = openReport;
+  return (
+    <main class="report">
+      <p class={error === null ? 'dim' : 'message bad'}>{error ?? 'loading'}</p>
+    </main>
   );
 }
 

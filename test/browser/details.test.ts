@@ -63,6 +63,32 @@ describe.runIf(hasBrowser)('the console', () => {
     expect((await site.client.lease(lease)).paths).toEqual(['/large']);
   });
 
+  test('reverts and restores the largest file, and saves over no late deletion', async () => {
+    const [first, second] = ['a', 'b'].map((byte) => Buffer.alloc(limits.valueBytesMax, byte));
+    const read = async () => (await site.client.get('/largest'))?.body ?? null;
+    for (const body of [first, second]) await site.client.set('/largest', body);
+    const page = await site.openShared('/largest/');
+    await page.click('.history li:first-child > button');
+    await page.waitForSelector('.notice:has-text("Reverted /largest")');
+    expect(first.equals(await read())).toBe(true);
+
+    const deleteFirst = async (route) => {
+      await site.client.delete('/largest');
+      await route.continue();
+    };
+    await page.route(/\$api\/v1\/transaction/, deleteFirst, { times: 1 });
+    const [chooser] = await Promise.all([page.waitForEvent('filechooser'), press(page, 'Upload')]);
+    await chooser.setFiles({ name: 'a', mimeType: 'text/plain', buffer: second });
+    await page.click('dialog .confirm');
+    await page.waitForSelector('dialog :text("was changed in the meantime")');
+    expect(await read()).toBe(null);
+    await page.keyboard.press('Escape');
+    await page.mouse.move(0, 0);
+    await press(page, 'Restore');
+    await page.waitForSelector('.notice:has-text("Restored /largest")');
+    expect(first.equals(await read())).toBe(true);
+  });
+
   test('opens a linked directory although the most directories are open', async () => {
     const paths = Array.from({ length: limits.webListsMax }, (_, i) => `/open/${i}`);
     await Promise.all([...paths, '/late/inner'].map((path) => site.client.set(`${path}/a`, '')));

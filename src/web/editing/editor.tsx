@@ -1,7 +1,7 @@
 import { Component, createRef } from 'preact';
 import { errorMessage, formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
-import { RequestError } from '../api.ts';
+import { RequestError, writeFile } from '../api.ts';
 import type { Objection } from '../client/programs.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
@@ -21,7 +21,6 @@ import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts, storeDrafts } from './drafts.ts';
 import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
 import { TextField } from './text-field.tsx';
-import { writeValue } from './write-value.ts';
 
 /** The delay between the last key and the syntax check. */
 const checkMs = 200;
@@ -188,7 +187,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     const { draft } = this;
     try {
       await this.verifyBase(base);
-      return toSaved(draft.path, await writeValue(draft.path, bytes, base));
+      return toSaved(draft.path, await writeFile(draft.path, bytes, base));
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.outcome === 'unknown') draft.isInDoubt = true;

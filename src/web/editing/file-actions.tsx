@@ -2,7 +2,7 @@
 import { formatByteSize, isExpiry, limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
-import { callApi, deleteFile, RequestError } from '../api.ts';
+import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatEtcdKey, formatEtcdName, formatPath } from '../etcd-keys.ts';
 import { formatCount } from '../format.ts';
@@ -21,7 +21,6 @@ import { writeOnce } from './first-attempt.ts';
 import { checkNewPath, parseTypedPath, renderPathField } from './new-paths.tsx';
 import { renameDirectory, renameFile } from './rename.tsx';
 import { checkDocument, checkSyntax, renderSyntaxWarning, unchecked } from './syntax.tsx';
-import { fitsInTransaction, writeValue } from './write-value.ts';
 
 /** How actions affect the page: `go` opens a path, `navigate` a URL, and `redraw` shows a new draft at once. */
 export type Page = {
@@ -116,7 +115,7 @@ async function confirmUpload(
     isDestructive: error !== null,
     isWide: text !== null,
     write: async () =>
-      toSaved(path, (await writeOnce(path, bytes, writeValue(path, bytes, base))).revision),
+      toSaved(path, (await writeOnce(path, bytes, writeFile(path, bytes, base))).revision),
   });
   return isSaved;
 }
@@ -159,12 +158,10 @@ async function create(directory: string, isEtcdKey: boolean, { go }: Page): Prom
   await proceed();
 }
 
-function describeDeletion(path: string, { bytes, lease }: Version & { bytes: Uint8Array }) {
+function describeDeletion({ lease }: Version): string {
   if (isExpiry(lease)) return 'The file has a TTL, which it would lose if you restored it.';
   if (lease !== 0) return 'The file is attached to a lease, so a running program may depend on it.';
-  return fitsInTransaction(path, bytes)
-    ? 'You can restore it for as long as the history has this deletion.'
-    : 'The file is too large to restore from this page. Download it first if you may need it again.';
+  return 'You can restore it for as long as the history has this deletion.';
 }
 
 const confirmWithPrograms = async (path: string): Promise<boolean> =>
@@ -177,7 +174,7 @@ async function remove(path: string): Promise<void> {
     body: (
       <>
         <Diff path={path} before={version.bytes} after={null} />
-        <p>{describeDeletion(path, version)}</p>
+        <p>{describeDeletion(version)}</p>
       </>
     ),
     action: 'Delete',

@@ -69,7 +69,7 @@ test('loads all resources from this node, and escapes scripts in the path', asyn
   expect((await fetch(`${at}/$web/none.js`)).status).toBe(404);
 });
 
-test('the page is under 80 KB compressed, and its assets are cacheable', async () => {
+test('the page is under 75 KB compressed, and its assets are cacheable', async () => {
   const { at } = await openWeb();
   const assets = new Assets();
   let bytes = (await (await fetch(`${at}/`)).text()).length;
@@ -84,7 +84,7 @@ test('the page is under 80 KB compressed, and its assets are cacheable', async (
     const again = await fetch(`${at}/$web/${name}`, { headers: { 'if-none-match': asset.etag } });
     expect(again.status).toBe(304);
   }
-  expect(bytes).toBeLessThan(80_000);
+  expect(bytes).toBeLessThan(75_000);
   const packed = await fetch(`${at}/$web/main.js`);
   expect(packed.headers.get('content-encoding')).toBe('gzip');
   expect(await packed.text()).toBe(assets.get('main.js')?.body.toString('utf8'));
