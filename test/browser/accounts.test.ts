@@ -2,9 +2,11 @@
 // What the web view shows an account about its own permissions, and about the tab's earlier users.
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
+import { etcdKeyToPath } from '../../src/core/paths/index.ts';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
+import { eventually } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
-import { navigate, TestConsole } from './support/console.ts';
+import { navigate, secrets, TestConsole } from './support/console.ts';
 
 const chromium = new Chromium();
 const site = new TestConsole(chromium);
@@ -103,5 +105,52 @@ describe.runIf(hasBrowser)('the console', () => {
     await site.client.lock('/hidden-lock', { lengthMs: 600_000 });
     await navigate(page, '/$locks/');
     await page.waitForSelector('text=You can see no lock.');
+  });
+});
+
+describe.runIf(hasBrowser)("with etcd's users", () => {
+  const etcdSite = new TestConsole(chromium);
+  chromium.runForTests();
+  etcdSite.runForTests({ secrets, servesEtcd: true });
+
+  const post = (route: string, body: object, headers = {}) =>
+    eventually(async () => {
+      const url = `http://${etcdSite.node.etcdAddress}/v3/${route}`;
+      const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
+      const result = await response.json();
+      expect(response.status, result.message).toBe(200);
+      return result;
+    });
+  async function call(route: string, body: object = {}): Promise<void> {
+    const { token } = await post('auth/authenticate', { name: 'root', password: secrets.rw });
+    await post(route, body, { authorization: token });
+  }
+
+  test('gives no draft to a new user of the same name', async () => {
+    await call('kv/put', { key: btoa('/salaries'), value: btoa('ann earns 100') });
+    for (const user of ['root', 'ann']) {
+      await call('auth/user/add', { name: user, password: 'one' });
+      await call('auth/user/grant', { user, role: 'root' });
+    }
+    await call('auth/enable');
+    const page = await etcdSite.open(`${etcdKeyToPath('/salaries')}/`, 'ann:one');
+    page.on('dialog', (dialog) => void dialog.accept());
+    await press(page, 'Edit');
+    await page.waitForSelector('#editor:focus');
+    await page.keyboard.type('!');
+    const signInAgain = async (password: string) => {
+      await page.fill('#secret', `ann:${password}`);
+      await page.keyboard.press('Enter');
+      await page.waitForSelector('.account b');
+    };
+    await call('auth/user/changepw', { name: 'ann', password: 'two' });
+    await signInAgain('two');
+    await page.waitForSelector('.editor');
+
+    await call('auth/user/delete', { name: 'ann' });
+    await call('auth/user/add', { name: 'ann', password: 'three' });
+    await signInAgain('three');
+    expect(await page.locator('.editor, .unsaved').count()).toBe(0);
+    expect(await page.evaluate(() => sessionStorage.getItem('doozer-drafts'))).toBe(null);
   });
 });

@@ -17,7 +17,7 @@ export {
   userDenied,
 } from './auth/authorize.ts';
 export { formatAuthChange, formatEtcdPermission } from './auth/describe.ts';
-export { encodeEtcdRole, encodeEtcdUser, parseEtcdAuth } from './auth/files.ts';
+export { encodeEtcdRole, encodeEtcdUser, parseEtcdAuth, userFile } from './auth/files.ts';
 export {
   isStorableAuthName,
   isUserAuthorName,

@@ -10,10 +10,13 @@ import {
   rootPath,
 } from '../../../../core/paths/index.ts';
 import {
+  isUserAuthorName,
   listNames,
+  parseUserAuthorName,
   type Scan,
   scanEach,
   scanStat,
+  userFile,
   type View,
 } from '../../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
@@ -324,8 +327,10 @@ export class WebListener {
   #sendTicket(response: ServerResponse, permissions: ClientPermissions): void {
     const writable = permissions.scope()?.writableGlobs ?? null;
     const { account, name } = permissions;
-    const file =
-      account && this.#deps.server.node.view().files.get(joinPath(accessDirectory, name));
+    const path = isUserAuthorName(name)
+      ? userFile(parseUserAuthorName(name))
+      : account && joinPath(accessDirectory, name);
+    const file = path && this.#deps.server.node.view().files.get(path);
     const session = toSessionFacts(
       this.#consoleApi !== null,
       name,
