@@ -105,8 +105,13 @@ function stringifyInstance(instance: Instance, machine: string | undefined): str
   });
 }
 
+const octet = '(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])';
+/** Nearly every address has this form, and needs no parsing. */
+const canonicalIpv4Address = new RegExp(`^(?:${octet}\\.){3}${octet}:([1-9][0-9]{0,4})$`);
+
 /** Returns `text` as canonical IP:PORT, or `null` if it is invalid. */
 export function normaliseInstanceAddress(text: string): string | null {
+  if (isPort(Number(canonicalIpv4Address.exec(text)?.[1]))) return text;
   const [, six, four, digits] =
     /^(?:\[([^\]]*)\]|([^:]*)):([0-9]{1,5})$/.exec(trimBlanks(text)) ?? [];
   const ip = parseIp(six ?? four ?? '');
@@ -140,16 +145,19 @@ const fields: Readonly<Record<string, readonly [(value: unknown) => boolean, str
   lengthMs: [(value) => Number.isInteger(value) && Number(value) > 0, 'a positive integer'],
 };
 
+const fieldEntries = Object.entries(fields);
+
 function readInstance(json: unknown): Instance | string {
   if (!isRecord(json)) return 'it is not a JSON object, such as {"address":"10.0.0.5:8080"}';
   // Ignore unknown fields, which may come from a later release.
-  for (const [name, [isValid, expected]] of Object.entries(fields)) {
+  for (const [name, [isValid, expected]] of fieldEntries) {
     if (json[name] !== undefined && !isValid(json[name])) return `"${name}" must be ${expected}`;
   }
-  const { address: given, ...rest } = json as Partial<Instance> & {
+  const rest = json as Partial<Instance> & {
     readonly static?: boolean;
     readonly single?: boolean;
   };
+  const given = rest.address;
   if (given === undefined)
     return '"address" is missing; expected for example {"address":"10.0.0.5:8080"}';
   const address = normaliseInstanceAddress(given);

@@ -386,14 +386,18 @@ const toListed = (
 const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
   (a.lease === 0) === (b.lease === 0) && sameBytes(a.body, b.body);
 
+/** V8 stores an array of this size on its heap, where a copy is cheaper than reading its `buffer`. */
+const heapBytesMax = 64;
+
 /**
  * Returns the file with a body that retains no larger buffer. Of an oversized one, it keeps just
  * enough for it to be rejected.
  */
 function trimBody(file: ServiceFile): ServiceFile {
   const length = Math.min(file.body.length, limits.serviceFileBytesMax + 1);
-  if (length === file.body.buffer.byteLength) return file;
-  return { ...file, body: new Uint8Array(file.body.subarray(0, length)) };
+  if (length > heapBytesMax && length === file.body.buffer.byteLength) return file;
+  const kept = length === file.body.length ? file.body : file.body.subarray(0, length);
+  return { ...file, body: new Uint8Array(kept) };
 }
 
 const newService = (): ServiceRecord => ({

@@ -35,8 +35,9 @@ export class ServiceFollower {
 
   /** Reads the changes since the last call in one batch, which costs the node less than a standing watch. */
   async update(nowMs: number): Promise<void> {
-    const [known, to] = [this.#revision, await this.#client.revision()];
+    const known = this.#revision;
     if (known === null) return this.#reload(nowMs);
+    const to = await this.#client.revision();
     if (to > known) await this.#applyChanges(known, to, nowMs);
     if (this.#reloads.takeReload(this.table, nowMs)) await this.#reload(nowMs);
   }
