@@ -98,7 +98,7 @@ install_conda() {
 install_test_programs() {
   install_debian chromium-headless-shell prometheus nghttp2-client haproxy etcd-server etcd-client \
     python3-etcd3 python3-etcd3gw iproute2 curl openssl procps gpg gpg-agent gpgv xz-utils \
-    zsh fish man-db mandoc pebble lego e2fsprogs nginx-light python3 &&
+    zsh fish man-db mandoc pebble lego e2fsprogs nginx-light python3 firefox-esr &&
     install_conda minio minio-server || return 1
   PATH=$PATH:/usr/sbin:$scratch/minio/bin
 }
