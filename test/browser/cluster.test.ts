@@ -27,6 +27,14 @@ describe.runIf(hasBrowser)('on a follower', () => {
     nodes[i] = scratch.doozerd(addresses[i], args);
   }
 
+  async function signIn(i: number, urlPath: string) {
+    const page = await chromium.page({ ignoreHTTPSErrors: true });
+    await page.goto(`https://${webAddresses[i]}${urlPath}`);
+    await page.fill('#secret', readSetting('web.yaml', 'secret: '));
+    await page.keyboard.press('Enter');
+    return page;
+  }
+
   /** Waits for a healthy cluster, and opens a page on a follower. */
   async function open(urlPath: string) {
     const status = await eventually(async () => {
@@ -36,11 +44,7 @@ describe.runIf(hasBrowser)('on a follower', () => {
     });
     const leader = addresses.indexOf(status.members.find(({ part }) => part === 'leader').address);
     const [follower, other] = [0, 1, 2].filter((i) => i !== leader);
-    const page = await chromium.page({ ignoreHTTPSErrors: true });
-    await page.goto(`https://${webAddresses[follower]}${urlPath}`);
-    await page.fill('#secret', readSetting('web.yaml', 'secret: '));
-    await page.keyboard.press('Enter');
-    return { page, leader, other };
+    return { page: await signIn(follower, urlPath), leader, follower, other };
   }
 
   beforeAll(async () => {
@@ -85,6 +89,31 @@ describe.runIf(hasBrowser)('on a follower', () => {
     await page.keyboard.press('Enter');
     await page.waitForSelector('.timeline li.leader');
     expect(await page.locator('.timeline li:is(.members, .slot)').allTextContents()).toEqual([]);
+  });
+
+  test('reports no change of leader on a follower that was paused', async () => {
+    const { page, leader, follower } = await open('/$cluster');
+    await page.waitForSelector('.timeline li.leader');
+    const listElections = () => page.locator('.timeline li.leader .what + span').allTextContents();
+    const before = await listElections();
+    const term = /in term \d+/.exec(before[0])[0];
+    const leaderPage = await signIn(leader, '/$cluster');
+    const waitForEvent = (text: string) =>
+      leaderPage.waitForSelector(`.timeline li:has-text("${text} ${addresses[follower]}")`);
+    await leaderPage.waitForSelector('.timeline li.leader');
+    nodes[follower].signal('SIGSTOP');
+    try {
+      await waitForEvent('lost contact with');
+    } finally {
+      nodes[follower].signal('SIGCONT');
+    }
+    await waitForEvent('reaches');
+    await page.reload();
+    await page.waitForSelector('.timeline li.leader');
+    const after = await listElections();
+    // A busy machine may cause a real election.
+    if (after[0].endsWith(term)) expect(after).toEqual(before);
+    else expect(after[0]).toMatch(/is the leader in term/);
   });
 
   test('saves over TLS after the leader has failed', async () => {
