@@ -248,7 +248,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await set('/bytes/binary', Buffer.alloc(1024 * 1024, 0xff));
     await page.waitForSelector('text=the first 64');
     await press(page, 'Delete');
-    await page.waitForSelector('dialog :text("too large to restore")');
+    await page.waitForSelector('dialog :text("You can restore it")');
   });
 
   test('keeps the text through live updates, navigation, a reload and a conflict', async () => {
