@@ -82,8 +82,16 @@ test('a node expects programs after a restart, but not at its first start', asyn
   const nodes = new TestNodes();
   onTestFinished(() => nodes.end());
   const first = await nodes.start('a');
-  const client = await nodes.client(first);
-  expect((await client.admin.surveyConfig(brief)).unchecked).toEqual([]);
+  const client = await nodes.clientWith({ addresses: [first.address], onlyThese: true });
+  const others = [
+    await nodes.start('b', { attach: [first.address] }),
+    await nodes.start('c', { attach: [first.address], isReplica: true }),
+  ];
+  for (const { address } of [first, ...others]) {
+    const { admin } = await nodes.clientWith({ addresses: [address], onlyThese: true });
+    const { unchecked } = await admin.surveyConfig(brief);
+    expect(unchecked.map(({ reason }) => reason)).not.toContain(programsAreReturning);
+  }
   await first.stop();
   const startedMs = performance.now();
   await nodes.start('a', { listen: first.address });
