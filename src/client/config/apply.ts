@@ -21,7 +21,7 @@ import type { PathPrefix } from '../arguments/path-prefix.ts';
 import type { SetOptions } from '../arguments/write-arguments.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, FileStat } from '../types.ts';
-import { DocumentParser } from './document.ts';
+import { DocumentParser, selectTurns } from './document.ts';
 import { surveyPrograms } from './survey.ts';
 
 /** The options of `Namespace.applyConfig`. `timeoutMs` applies to each of its requests. */
@@ -103,7 +103,7 @@ export async function applyConfig(
     );
   }
   const nextTurn = (): Promise<void> => new Promise((resolve) => requests.deps.clock.soon(resolve));
-  await new DocumentParser().parse({ path, body, format }, nextTurn);
+  await new DocumentParser().parse({ path, body, format }, selectTurns(body, nextTurn));
 
   // A brief offer would skip a slow node, and with it the objections of its programs.
   const offerMs = Math.max(Math.ceil(waitMs), limits.configBriefWaitMs + 1);

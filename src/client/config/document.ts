@@ -23,6 +23,9 @@ export type StoredDocument = {
 /** A smaller document takes a few milliseconds at most. */
 const singleTurnBytesMax = 4096;
 
+export const selectTurns = ({ length }: Uint8Array, yieldTurn: NextTurn): NextTurn =>
+  length > singleTurnBytesMax ? yieldTurn : () => Promise.resolve();
+
 /** Parses the versions of one document. A version that was offered is not parsed again when it is stored. */
 export class DocumentParser {
   #last: { readonly body: Uint8Array; readonly document: object } | null = null;
@@ -55,7 +58,7 @@ export async function validateDocument<Value>(
   yieldTurn: NextTurn,
 ): Promise<Value> {
   const { body, path } = stored;
-  const nextTurn = body.length > singleTurnBytesMax ? yieldTurn : () => Promise.resolve();
+  const nextTurn = selectTurns(body, yieldTurn);
   const parsed = await parser.parse(stored, nextTurn);
   // A schema may change its input.
   const document = copySettings(parsed) as object;

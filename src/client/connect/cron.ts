@@ -1,6 +1,11 @@
 import { Cron } from 'croner';
 import { errorMessage, truncateForMessage } from '../../base/index.ts';
 
+/** The last zone that was checked, because that takes as long as parsing. */
+let validZone = 'UTC';
+/** A new schedule first asks for the time after its call, which began a moment ago. */
+const startSlackMs = 60_000;
+
 /** Implements `Calendar.parse`. */
 export function parseCron(
   expression: string,
@@ -12,7 +17,8 @@ export function parseCron(
       `Invalid cron expression ${quote(expression)}: ${reason}; pass the minute, hour, day, month and weekday, such as "0 3 * * *"`,
     );
   try {
-    new Intl.DateTimeFormat('en', { timeZone });
+    if (timeZone !== validZone) new Intl.DateTimeFormat('en', { timeZone });
+    validZone = timeZone;
   } catch {
     throw new TypeError(`Unknown time zone ${quote(timeZone)}; pass one such as "Europe/Berlin"`);
   }
@@ -26,6 +32,13 @@ export function parseCron(
   } catch (error) {
     throw reject(errorMessage(error).replace(/^CronPattern: |\.$/g, ''));
   }
-  if (cron.nextRun() === null) throw reject('no date matches it');
-  return (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() ?? null;
+  // A schedule asks for the same time several times, and each search converts many dates.
+  let [fromMs, nextMs]: [number, number | null] = [0, 0];
+  const findNext = (afterMs: number): number | null => {
+    if (afterMs < fromMs || afterMs >= (nextMs ?? 0))
+      [fromMs, nextMs] = [afterMs, cron.nextRun(new Date(afterMs))?.getTime() ?? null];
+    return nextMs;
+  };
+  if (findNext(Date.now() - startSlackMs) === null) throw reject('no date matches it');
+  return findNext;
 }

@@ -55,7 +55,7 @@ async function lockAndRun(run: ShardRun, lease: Lease): Promise<number> {
       client.read(failuresPath, { signal }),
     ]);
     if (signal.aborted || lock.isLost) return 0;
-    let count = parseShardFailures(record?.text() ?? '')?.count ?? 0;
+    let count = (record && parseShardFailures(record.text()))?.count ?? 0;
     let isRecorded = record !== null;
     const onProgress = (): void => {
       count = 0;

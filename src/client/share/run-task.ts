@@ -36,6 +36,7 @@ export async function runTask(
   const { id, job, name } = run;
   const { client, clock, options } = job;
   const [stop, ended] = [new AbortController(), new AbortController()];
+  // `ended` is aborted without a reason, because creating one costs a stack trace for each shard.
   let failure: TaskFailure | null = null;
   const fail = (error: unknown): void => {
     if (!stop.signal.aborted && !isSurvivable(error)) failure = { error };
@@ -43,13 +44,13 @@ export async function runTask(
   };
   const giveUp = (reason: string): void => {
     fail(new Error(`The task ${reason}, so it is fenced`));
-    ended.abort();
+    ended.abort(null);
   };
   const after = (ms: number, action: () => void): Promise<void> =>
     pause(clock, ms, ended.signal).then(() => (ended.signal.aborted ? undefined : action()));
   const limitStop = (ms: number, isHeldUpByOutage = (): boolean => false): void =>
     void after(ms, () =>
-      isHeldUpByOutage() ? ended.abort() : giveUp(`has not returned ${ms} ms after its signal`),
+      isHeldUpByOutage() ? ended.abort(null) : giveUp(`has not returned ${ms} ms after its signal`),
     );
 
   let progressTimer: Timer | undefined;
@@ -118,7 +119,7 @@ export async function runTask(
     }
   }
   await Promise.race([callTask(), waitForAbort(ended.signal)]);
-  ended.abort();
+  ended.abort(null);
   progressTimer?.cancel();
   stop.abort();
   return failure;

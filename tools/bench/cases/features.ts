@@ -148,7 +148,7 @@ const rows: Readonly<Record<string, Row>> = {
   'doozer ls -l': { plain: readTenants, feature: command('ls -l /tenants') },
   'doozer tree': { plain: command('find /tenants'), feature: command('tree /tenants') },
   'doozer export': { plain: readTenants, feature: command('export /tenants') },
-  'doozer cp': { plain: readTenants, feature: copyTenants },
+  'doozer cp': { plain: set, feature: copyTenants },
   'doozer mv': {
     prepare: copyTenants,
     plain: command('cp -r /tenants OWN/to'),
