@@ -3,6 +3,8 @@ import type * as operations from './client/operations.ts';
 
 export type Operations = typeof operations;
 
+export const scriptsError = 'The page cannot load its scripts from the node; reload it';
+
 let loaded: Operations | null = null;
 
 /** Loads the client library and the operations on first use, so that they do not delay the tree. */
@@ -10,12 +12,10 @@ export async function loadOperations(): Promise<Operations> {
   try {
     loaded ??= await import('./client/operations.ts');
   } catch {
-    throw new RequestError('rejected', 'The page cannot load its scripts from the node; reload it');
+    throw new RequestError('rejected', scriptsError);
   }
   return loaded;
 }
-
-export const getLoadedOperations = (): Operations | null => loaded;
 
 /** Call when the stream has reconnected, because the cluster or the user's permissions may have changed. */
 export const resetOperations = (): void => loaded?.resetReader();

@@ -14,10 +14,11 @@ import { recoverFocus } from './focus.ts';
 import { formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
-import { getLoadedOperations, loadOperations, resetOperations } from './load-operations.ts';
+import { loadOperations, resetOperations } from './load-operations.ts';
 import { isDirectory, Model, type OpenList } from './model.ts';
 import { ancestorPaths, baseName, isPath, parentPath, parseLocation, toUrl } from './paths.ts';
 import { Refresher } from './reports/refresher.ts';
+import { loadReportView, ReportPage } from './reports/report-page.tsx';
 import {
   OpenReport,
   parseReportUrl,
@@ -336,22 +337,17 @@ function App({ nowMs }: FrameProps) {
         {openReport.query === null ? (
           <SplitView nowMs={nowMs} />
         ) : (
-          <ReportPage query={openReport.query} nowMs={nowMs} />
+          <ReportPage
+            model={model}
+            open={openReport}
+            query={openReport.query}
+            nowMs={nowMs}
+            refine={refine}
+            navigate={navigate}
+          />
         )}
       </div>
     </>
-  );
-}
-
-function ReportPage({ query, nowMs }: FrameProps & { readonly query: ReportQuery }) {
-  const ReportView = getLoadedOperations()?.ReportView;
-  if (ReportView !== undefined)
-    return <ReportView {...{ model, open: openReport, query, nowMs, refine, navigate }} />;
-  const { error } = openReport;
-  return (
-    <main class="report">
-      <p class={error === null ? 'dim' : 'message bad'}>{error ?? 'loading'}</p>
-    </main>
   );
 }
 
@@ -488,6 +484,7 @@ addEventListener('keydown', (event) => {
 openList(directoryList('/'));
 // The tab of the cluster shows its alarms, but the first view comes first.
 statusRefresher.refresh(limits.webStatusMs);
+setTimeout(() => void loadReportView(), limits.webStatusMs);
 followUrl();
 setUrl(false);
 drawNow();

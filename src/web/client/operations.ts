@@ -1,7 +1,5 @@
-// What the page does as a client of its node, and the views of its reports. `loadOperations` loads this
-// file on first use.
+// What the page does as a client of its node. `loadOperations` loads this file on first use.
 
-export { ReportView } from '../reports/report-view.tsx';
 export { resetReader } from './connection.ts';
 export { readDirectory } from './directory.ts';
 export { formatExport } from './export-json.ts';

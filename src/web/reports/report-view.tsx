@@ -34,7 +34,7 @@ const renderers: Renderers = {
 const renderReport = <Name extends ReportName>(name: Name, context: PageContext) =>
   renderers[name](context, context.open.report as ReportOf<Name> | null);
 
-type ReportViewProps = PageContext & { readonly navigate: (url: string) => void };
+export type ReportViewProps = PageContext & { readonly navigate: (url: string) => void };
 
 /** The Services, Locks or Cluster page. */
 export function ReportView({ navigate, ...context }: ReportViewProps) {

@@ -56,9 +56,9 @@ export class Assets {
   }
 
   /** Returns the scripts that a page needs at once, so that a browser need not discover them one by one. */
-  listFirstScripts(includesOperations: boolean): string[] {
+  listFirstScripts(isReport: boolean): string[] {
     const entries = this.names.filter(
-      (name) => name === 'main.js' || (includesOperations && name.startsWith('operations-')),
+      (name) => name === 'main.js' || (isReport && /^(operations|report-view)-/.test(name)),
     );
     try {
       return [...new Set(entries.flatMap((name) => [name, ...(this.get(name)?.imports ?? [])]))];
