@@ -179,14 +179,13 @@ export class ServiceTable {
     this.#count(file, 1);
     this.#services.set(name, service);
     if (isWeight) service.weightFilesById.set(id, file);
-    else
-      service.instancesById.set(id, {
-        file,
-        ...this.#parseInstanceFile(name, id, file),
-        fallbackEndMs: null,
-        exclusion: null,
-      });
-    service.endpointsByTag.clear();
+    else {
+      const { instance, trouble } = this.#parseInstanceFile(name, id, file);
+      const entry = { file, instance, trouble, fallbackEndMs: null, exclusion: null };
+      service.instancesById.set(id, entry);
+    }
+    // Clearing allocates, even if the map is empty.
+    if (service.endpointsByTag.size > 0) service.endpointsByTag.clear();
     return name;
   }
 
@@ -378,9 +377,9 @@ const toListed = (
   instance,
   trouble: trouble ?? exclusion,
   weight: getWeight(weight),
-  ...getWeightError(weight),
   sinceMs: fallbackEndMs === null ? file.atMs : null,
   isGone: fallbackEndMs !== null,
+  ...getWeightError(weight),
 });
 
 const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
@@ -397,7 +396,7 @@ function trimBody(file: ServiceFile): ServiceFile {
   const length = Math.min(file.body.length, limits.serviceFileBytesMax + 1);
   if (length > heapBytesMax && length === file.body.buffer.byteLength) return file;
   const kept = length === file.body.length ? file.body : file.body.subarray(0, length);
-  return { ...file, body: new Uint8Array(kept) };
+  return { path: file.path, body: new Uint8Array(kept), lease: file.lease, atMs: file.atMs };
 }
 
 const newService = (): ServiceRecord => ({
