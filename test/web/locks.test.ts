@@ -1,11 +1,12 @@
 import { once } from 'node:events';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import type { DaemonOptions } from '../../src/server/daemon/index.ts';
+import { openReport } from '../../src/web/client/report-reader.ts';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { eventually } from '../support/until.ts';
-import { fetchReport } from './page-client.ts';
+import { fetchReport, openPageClient, toQuery } from './page-client.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -151,4 +152,23 @@ test('finds the locks of more directories than it lists', async () => {
     '/app/locks',
   ]);
   expect((await read({ name: 'locks' })).page.total).toBe(count);
+});
+
+test('walks the locks again only after one has changed', async () => {
+  const { node, client } = await startNode({});
+  const source = await openPageClient(node.webAddress);
+  onTestFinished(() => source.client.close());
+  const query = toQuery({ name: 'locks' });
+  const read = openReport(source, query);
+  const listPaths = async () => (await read(query)).page.rows.map(({ path }) => path);
+  const first = await client.lock('/lock/a', { lengthMs });
+  await client.lock('/app/b', { lengthMs });
+  expect(await listPaths()).toEqual(['/app/b', '/lock/a']);
+  const walk = vi.spyOn(source.client, 'walk');
+  await client.set('/other', '');
+  expect(await listPaths()).toEqual(['/app/b', '/lock/a']);
+  expect(walk).not.toHaveBeenCalled();
+  await first.release();
+  await client.lock('/app/c', { lengthMs });
+  expect(await listPaths()).toEqual(['/app/b', '/app/c']);
 });

@@ -1,6 +1,8 @@
 import { decodeUtf8, isExpiry, limits, noLease } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
 import { locksDirectory, workersDirectoryName } from '../../core/locks/index.ts';
 import { isKubernetesSecret, maskSecrets, secretMask } from '../../core/secrets/index.ts';
+import { ignoreErrors } from '../../operations/errors.ts';
 import { DamagedFile } from '../../operations/files/damaged.ts';
 import { type FoundQueue, findQueues } from '../../operations/locks/find-locks.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';
@@ -35,28 +37,56 @@ export async function readVisibleLeases({
   return (id) => ids.has(id);
 }
 
-async function readQueues({
-  client,
-  listLockDirectories,
-}: ReportSource): Promise<Map<string, FoundQueue>> {
-  const read = async (directory: string): Promise<FoundQueue[]> =>
-    (await findQueues(client, directory).catch(ignoreDenial))?.queues ?? [];
-  const found = await Promise.all([
-    read(locksDirectory),
-    listLockDirectories().then((others) => Promise.all(others.map(read))),
-  ]);
-  return new Map(
-    found
-      .flat(2)
-      .filter(({ isInUse }) => isInUse)
-      .map((queue) => [queue.id, queue]),
-  );
+type DirectoryQueues = { readonly revision: number; readonly queues: readonly FoundQueue[] };
+
+/** Returns false only if the node's history shows no change below `directory` in these revisions. */
+async function mayHaveChanged(
+  client: Client,
+  directory: string,
+  range: { readonly from: number; readonly to: number },
+): Promise<boolean> {
+  try {
+    for await (const { kind } of client.watch(`${directory === '/' ? '' : directory}/**`, range))
+      if (kind !== 'nop') return true;
+    return false;
+  } catch (error) {
+    ignoreErrors('ERR_COMPACTED', 'ERR_ACCESS_DENIED')(error);
+    return true;
+  }
+}
+
+/** Returns a function that walks only the directories that have changed, since a busy tree always has. */
+function openQueues({ client, listLockDirectories }: ReportSource) {
+  let knownByDirectory = new Map<string, DirectoryQueues>();
+  return async (revision: number): Promise<Map<string, FoundQueue>> => {
+    const read = async (directory: string): Promise<[string, DirectoryQueues]> => {
+      const known = knownByDirectory.get(directory);
+      const isCurrent =
+        known !== undefined &&
+        known.revision < revision &&
+        !(await mayHaveChanged(client, directory, { from: known.revision + 1, to: revision }));
+      const found = isCurrent ? known : await findQueues(client, directory).catch(ignoreDenial);
+      return [directory, { revision, queues: found?.queues ?? [] }];
+    };
+    const [own, others] = await Promise.all([
+      read(locksDirectory),
+      listLockDirectories().then((directories) => Promise.all(directories.map(read))),
+    ]);
+    knownByDirectory = new Map([own, ...others]);
+    return new Map(
+      [...knownByDirectory.values()]
+        .flatMap(({ queues }) => queues)
+        .filter(({ isInUse }) => isInUse)
+        .map((queue) => [queue.id, queue]),
+    );
+  };
 }
 
 /** Returns the reader of all locks, and of the queue of one. */
 export function openLocks(source: ReportSource): ReportReader {
-  const read = cacheByRevision(source.client, () =>
-    Promise.all([readQueues(source), readVisibleLeases(source)]),
+  const readQueues = openQueues(source);
+  const read = cacheByRevision(source.client, (revision) =>
+    Promise.all([readQueues(revision), readVisibleLeases(source)]),
   );
   let names: { readonly of: unknown; readonly programByPath: ReadonlyMap<string, string> } | null =
     null;

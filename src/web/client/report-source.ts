@@ -15,11 +15,14 @@ export type ReportSource = {
 export type ReportReader = (query: ReportQuery) => Promise<Report>;
 
 /** Returns a function that calls `read` again only if the tree has changed. */
-export function cacheByRevision<T>(client: Client, read: () => Promise<T>): () => Promise<T> {
+export function cacheByRevision<T>(
+  client: Client,
+  read: (revision: number) => Promise<T>,
+): () => Promise<T> {
   let cached: { readonly revision: number; readonly value: T } | null = null;
   return async () => {
     const revision = await client.revision();
-    if (cached?.revision !== revision) cached = { revision, value: await read() };
+    if (cached?.revision !== revision) cached = { revision, value: await read(revision) };
     return cached.value;
   };
 }
