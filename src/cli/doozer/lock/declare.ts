@@ -77,7 +77,7 @@ Exit status 1 if no lock is held.
 
 With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known, and "program": TEXT
-if its program is.`)
+if its program is. A damaged value has "unreadable": true instead.`)
 
     .action(act(async () => (await import('./locks.ts')).locks));
 }
