@@ -83,6 +83,10 @@ export const initialReport: CopierReport = {
 };
 
 const unresponsive = "the copier process does not respond; see the node's log, or restart the node";
+/** The young generation then grows only under load, which saves an idle copier 5 MiB. */
+const smallStartFlags =
+  (process.versions['bun'] ?? process.versions['deno']) ? [] : ['--min-semi-space-size=1'];
+
 const recordedConflict = {
   cause:
     "the data directory records that the backup has received another history than this cluster's; keys of the forms number and short are refused",
@@ -127,7 +131,10 @@ export class CopierProcess {
     const { getConfig, clock, logger, onLogLine } = this.#deps;
     const { program } = getConfig().backup;
     const log = onLogLine === undefined ? 'inherit' : 'pipe';
-    const child = fork(program, ['copier'], { stdio: ['ignore', 'inherit', log, 'ipc'] });
+    const child = fork(program, ['copier'], {
+      execArgv: [...smallStartFlags, ...process.execArgv],
+      stdio: ['ignore', 'inherit', log, 'ipc'],
+    });
     if (onLogLine !== undefined && child.stderr !== null) {
       createInterface(child.stderr).on('line', (line) => onLogLine(`${line}\n`));
     }
