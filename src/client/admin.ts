@@ -97,7 +97,10 @@ export class Admin {
    */
   async disconnect(
     address: string,
-    options: CallOptions & { readonly port?: number } = {},
+    options: CallOptions & {
+      /** The client's port, to close only that connection. */
+      readonly port?: number;
+    } = {},
   ): Promise<readonly ConnectionReport[]> {
     const { port = null, ...callOptions } = captureOptions(options, disconnectRules);
     const request = { kind: 'disconnect', address, port } as const;
@@ -217,7 +220,10 @@ export class Admin {
    *
    * @throws TypeError if the purpose is invalid, or its message too long.
    */
-  beginChange(options?: { readonly purpose?: Partial<ChangePurpose> }): void {
+  beginChange(options?: {
+    /** What the change is for, as the lists of changes show it. */
+    readonly purpose?: Partial<ChangePurpose>;
+  }): void {
     const { purpose } = options ?? {};
     this.#requests.beginChange(purpose === undefined ? undefined : completePurpose(purpose));
   }

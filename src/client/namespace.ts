@@ -238,7 +238,10 @@ export class Namespace {
     path: string,
     schemaOrOptions:
       | Schema<Value>
-      | (ReadOptions & { readonly schema?: Schema<Value> | undefined }) = {},
+      | (ReadOptions & {
+          /** Validates the value and gives it its type. */
+          readonly schema?: Schema<Value> | undefined;
+        }) = {},
   ): Promise<Value | undefined> {
     const { options, schema } = separateSchema<Value>(schemaOrOptions);
     const file = await this.get(path, options);
@@ -516,7 +519,10 @@ export class Namespace {
   async countInWindow(
     path: string,
     delta: number,
-    options: WindowOptions & { readonly guard?: Compare },
+    options: WindowOptions & {
+      /** The `guard` of a lock or leadership. The write fails with ERR_LOCK_LOST unless that is still held. */
+      readonly guard?: Compare;
+    },
   ): Promise<CountedInWindow> {
     if (hasLockGuard(options)) {
       const [fenced, rest] = this.#fence<WindowOptions>(options);

@@ -45,13 +45,15 @@ export type Config<Value> = {
   readonly error: Error | null;
   /**
    * Yields the current value, and the latest one after each valid update. Ends when you leave the
-   * loop, abort the signal or close the configuration. With `skipEqual`, it skips a value that equals
-   * the last one yielded, as after an edited comment.
+   * loop, abort the signal or close the configuration.
    *
    * @throws ERR_WRONG_CLUSTER or ERR_ACCESS_DENIED if the updates have ended for that reason.
    */
   readonly changes: (
-    options?: EventOptions & { readonly skipEqual?: boolean },
+    options?: EventOptions & {
+      /** Skips a value that equals the last one yielded, as after an edited comment. Defaults to `false`. */
+      readonly skipEqual?: boolean;
+    },
   ) => AsyncIterableIterator<Value, undefined>;
   /** Stops the updates. Closing the client does that too. */
   readonly close: () => void;

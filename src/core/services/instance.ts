@@ -19,9 +19,13 @@ export type Instance = {
   readonly address: string;
   /** Additional ports, by name. */
   readonly ports: Readonly<Record<string, number>>;
+  /** Labels by which routes and clients select instances, such as `blue`. */
   readonly tags: readonly string[];
+  /** The version of the program, as any string. */
   readonly version: string;
+  /** Further strings for clients, by name, such as the zone. */
   readonly meta: Readonly<Record<string, string>>;
+  /** Whether the instance can serve requests. Defaults to `passing`. */
   readonly state: InstanceState;
   /** A human-readable reason why the instance is failing. */
   readonly reason: string;
@@ -32,7 +36,7 @@ export type Instance = {
    * is deleted.
    */
   readonly isSingle: boolean;
-  /** The length of its lease, or the default if the file does not specify one. */
+  /** The length of its lease. Defaults to 10,000 ms. */
   readonly lengthMs: number;
   /** True if another program listens at `address`. The instance then gets no requests at all. */
   readonly portTaken?: boolean;

@@ -52,11 +52,9 @@ export type StartNodeOptions = {
   readonly secret?: string;
   /** The secret for read-only clients. */
   readonly readOnlySecret?: string;
-  /**
-   * The previous `secret` and `readOnlySecret`, which are still accepted during a rotation.
-   * (DOOZERD_OLD_SECRET, DOOZERD_OLD_READ_ONLY_SECRET)
-   */
+  /** The previous `secret`, which is still accepted during a rotation. (DOOZERD_OLD_SECRET) */
   readonly oldSecret?: string;
+  /** The previous `readOnlySecret`, which is still accepted during a rotation. (DOOZERD_OLD_READ_ONLY_SECRET) */
   readonly oldReadOnlySecret?: string;
   /**
    * Lets clients without a secret read all data, until the first client secret is created.

@@ -39,12 +39,15 @@ export type Configs<Value> = ReadonlyMap<string, Value> & {
   readonly error: Error | null;
   /**
    * Yields every document as new, and then the differences since the last result. Ends when you leave the
-   * loop, abort the signal or close the map. With `skipEqual`, it omits a value that equals its previous one.
+   * loop, abort the signal or close the map.
    *
    * @throws ERR_WRONG_CLUSTER or ERR_ACCESS_DENIED if the updates have ended for that reason.
    */
   readonly changes: (
-    options?: EventOptions & { readonly skipEqual?: boolean },
+    options?: EventOptions & {
+      /** Omits a document whose value equals its previous one. Defaults to `false`. */
+      readonly skipEqual?: boolean;
+    },
   ) => AsyncIterableIterator<readonly ConfigsChange<Value>[], undefined>;
   /** Stops the updates. Closing the client does that too. */
   readonly close: () => void;
