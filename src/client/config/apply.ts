@@ -35,7 +35,7 @@ export type ApplyConfigOptions = CallOptions & {
    * which is that every program must accept the document.
    */
   readonly check?: (survey: ConfigSurvey) => unknown;
-  /** Writes although programs reject the document, do not respond or cannot be queried. `check` still applies. */
+  /** Writes although programs reject the document or do not respond, or the query fails. `check` still applies. A node that is down never prevents the write, and is listed in `unchecked`. */
   readonly force?: boolean;
 };
 

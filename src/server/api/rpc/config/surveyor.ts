@@ -104,18 +104,8 @@ export class ConfigSurveyor {
     return this.#deps.nodeInfo.address();
   }
 
+  /** The programs of a node that has just failed are on no node, so the others are queried again once they have moved. */
   async #surveyCluster(query: ConfigQuery): Promise<ConfigSurvey> {
-    const { node } = this.#deps;
-    const survey = await this.#surveyMembers(query);
-    const reached = new Set(survey.replicas);
-    const missing = listExpectedReplicas(node.view())
-      .filter(({ address, id }) => id !== node.id && !reached.has(address))
-      .map(({ address }) => ({ node: address, reason: missingReplica }));
-    return { ...survey, unchecked: [...survey.unchecked, ...missing] };
-  }
-
-  /** The programs of a member that has just failed are on no node, so the others are queried again once they have moved. */
-  async #surveyMembers(query: ConfigQuery): Promise<ConfigSurvey> {
     const { clock, node } = this.#deps;
     const { peers, raft } = node.status();
     const members = [...raft.membership.addresses];
@@ -133,20 +123,26 @@ export class ConfigSurveyor {
         ),
       ]);
       if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
-      return this.#merge([...own, ...rest]);
+      const survey = this.#merge([...own, ...rest]);
+      const reached = new Set(survey.replicas);
+      const missing = listExpectedReplicas(node.view())
+        .filter(({ address, id }) => id !== node.id && !reached.has(address))
+        .map(({ address }) => ({ node: address, reason: missingReplica }));
+      return { ...survey, unchecked: [...survey.unchecked, ...missing] };
     };
     const first = await surveyAll([]);
-    const failed = others.filter((address) =>
-      first.unchecked.some((one) => one.node === address && one.reason === noResponse),
-    );
+    const failed = first.unchecked
+      .filter(({ reason }) => reason === noResponse || reason === missingReplica)
+      .map((one) => one.node);
     if (failed.length === 0 || query.isForLeases || isBriefQuery(query)) return first;
     if (findObjection(first) !== null) return first;
     const unlinked = failed.filter(
-      (address) => !peers.some((peer) => peer.address === address && peer.isLinked),
+      (address) =>
+        !peers.some((peer) => peer.address === address && peer.isLinked) &&
+        !first.replicas?.includes(address),
     );
-    const failoverMs =
-      unlinked.length === failed.length ? limits.configFailoverMs : limits.configSilentFailoverMs;
-    await pause(clock, Math.min(failoverMs, query.waitMs));
+    const areAllUnlinked = unlinked.length === failed.length;
+    await pause(clock, areAllUnlinked ? limits.configFailoverMs : limits.configSilentFailoverMs);
     return surveyAll(unlinked);
   }
 

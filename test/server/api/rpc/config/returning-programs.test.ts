@@ -41,42 +41,44 @@ test('the brief check of a command then waits too', async () => {
 });
 
 test.each([
-  ['exited', false, 100],
-  ['stopped responding', true, 3000],
-])('a survey finds a program that moves from a member that has %s', async (_, isLinked, moveMs) => {
-  const clock = new FakeClock();
-  const programs = [];
-  const addresses = new Map([
-    ['A', 'own'],
-    ['B', 'dead'],
-  ]);
-  const surveyor = new ConfigSurveyor({
-    clock,
-    node: {
-      id: 'A',
-      status: () => ({
-        peers: [{ address: 'dead', isLinked }],
-        raft: { membership: { addresses } },
-      }),
-      view: () => new FakeNode().view(),
-    },
-    nodeInfo: {
-      address: () => 'own',
-      surveyNode: () => Promise.reject(new ClusterError('ERR_UNREACHABLE', '')),
-    },
-    replicas: new Map(),
-    followers: { probe: async () => ({ programs: [...programs], unchecked: [] }) },
-  });
-  const survey = surveyor.survey(
-    { getRefusal: () => null, getWriteRefusal: () => null, scope: null },
-    query,
-  );
-  await clock.quiet();
-  await clock.advance(moveMs);
-  programs.push(program);
-  await clock.advance(1000);
-  expect(await survey).toMatchObject({ programs: [program], unchecked: [{ node: 'dead' }] });
-});
+  ['member', 'exited', false, 100],
+  ['member', 'stopped responding', true, 3000],
+  ['replica', 'stopped responding', true, 3000],
+])(
+  'a short survey finds a program that moves from a %s that has %s',
+  async (kind, _, isLinked, moveMs) => {
+    const clock = new FakeClock();
+    const programs = [];
+    const isMember = kind === 'member';
+    const addresses = new Map([['A', 'own'], ...(isMember ? [['B', 'dead']] : [])]);
+    const surveyor = new ConfigSurveyor({
+      clock,
+      node: {
+        id: 'A',
+        status: () => ({
+          peers: isMember ? [{ address: 'dead', isLinked }] : [],
+          raft: { membership: { addresses } },
+        }),
+        view: () => new FakeNode().view(),
+      },
+      nodeInfo: {
+        address: () => 'own',
+        surveyNode: () => Promise.reject(new ClusterError('ERR_UNREACHABLE', '')),
+      },
+      replicas: new Map(isMember ? [] : [[{}, { address: 'dead' }]]),
+      followers: { probe: async () => ({ programs: [...programs], unchecked: [] }) },
+    });
+    const survey = surveyor.survey(
+      { getRefusal: () => null, getWriteRefusal: () => null, scope: null },
+      { ...query, waitMs: 1000 },
+    );
+    await clock.quiet();
+    await clock.advance(moveMs);
+    programs.push(program);
+    await clock.advance(1000);
+    expect(await survey).toMatchObject({ programs: [program], unchecked: [{ node: 'dead' }] });
+  },
+);
 
 test('a node expects programs after a restart, but not at its first start', async () => {
   const nodes = new TestNodes();
