@@ -113,6 +113,9 @@ function discardPage(): void {
   location.reload();
 }
 
+// The user may leave the page before the first ticket arrives.
+if (getSecret() !== null && !isForeignEntry()) claimEntry();
+
 // Back may restore a page from before a sign-out, with its secret and data still in memory.
 addEventListener('pageshow', ({ persisted }) => {
   if (!persisted || session.account === null || session.account === getVisitor()) return;

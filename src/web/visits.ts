@@ -33,7 +33,7 @@ export function recordEntry(url: string, value: string, isNew: boolean): void {
   }
 }
 
-/** Gives the current entry to the account that has just signed in. */
+/** Gives the current entry to the account that is signed in. */
 export function claimEntry(): void {
   history.replaceState({ ...readEntry(), visitor: getVisitor() }, '');
 }

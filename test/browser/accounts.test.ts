@@ -67,6 +67,20 @@ describe.runIf(hasBrowser)('the console', () => {
     expect([page.url(), await page.title()]).toEqual([`${site.at}/`, 'doozer viewer']);
   });
 
+  test('shows no path after Back to a page that was left before it had loaded', async () => {
+    const page = await site.open('/other/');
+    await page.route('**/$ticket', (route) => route.abort());
+    await page.goto(`${site.at}/private/`);
+    await page.waitForSelector('nav a[href="/$locks"]');
+    await page.goto(`${site.at}/other/`);
+    await page.unrouteAll();
+    await press(page, 'Sign out');
+    await page.waitForSelector('#secret');
+    await page.goBack();
+    await page.waitForSelector('#secret');
+    await expect.poll(() => page.url()).toBe(`${site.at}/`);
+  });
+
   test('empties a page that the browser restores after a sign-out', async () => {
     await site.client.set('/restored', 'a private value');
     const page = await site.open('/restored/');
