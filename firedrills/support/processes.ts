@@ -149,6 +149,9 @@ const rangeCount = 45;
 const isRecordedInSamples = (port: number): boolean =>
   (port >= 15_100 && port <= 15_399) || (port >= 29_146 && port <= 29_149);
 
+/** `fetch` and browsers refuse to connect to this port. */
+const blockedPort = 10_080;
+
 /**
  * Claims a range by listening on its first port until this process ends. Drills and test workers
  * must not share a range, because a port is closed before its server starts and after it stops.
@@ -176,7 +179,8 @@ export async function freePorts(count: number): Promise<number[]> {
     if (tries === portsEach) throw new Error(`found no ${count} free ports above ${first}`);
     lastOffset = (lastOffset % (portsEach - 1)) + 1;
     const port = first + lastOffset;
-    const server = isRecordedInSamples(port) ? null : await tryListen(port);
+    if (port === blockedPort || isRecordedInSamples(port)) continue;
+    const server = await tryListen(port);
     if (server === null) continue;
     await once(server.close(), 'close');
     ports.push(port);

@@ -72,8 +72,8 @@ test('the admin port responds with 500 after an exception', async () => {
 
 test('a file whose parser throws is ignored, with a reason and a log line', () => {
   const { table, set, lines } = createTable(files);
-  // The instance parser is the first caller of `Object.entries`, so the exception is thrown there.
-  vi.spyOn(Object, 'entries').mockImplementationOnce(boom);
+  const unreadable = Object.defineProperty({}, 'address', { get: boom, enumerable: true });
+  vi.spyOn(JSON, 'parse').mockReturnValueOnce(unreadable);
   set('/service/web/b', { address: '10.0.0.6:80' });
   expect(table.endpoints('web')).toMatchObject([{ id: 'a' }]);
   expect(table.list()[0]?.[1][1]?.trouble).toContain('internal error');

@@ -50,9 +50,10 @@ test.runIf(process.platform === 'linux')('reads nearby ranges with one call', as
     position: below(fileBytes - 10),
     length: 10,
   }));
+  // Starting the thread reads too.
+  await disk.readRanges(ranges);
   const before = countReads();
   await disk.readRanges(ranges);
-  // Starting a thread reads too.
   expect(countReads() - before).toBeLessThan(ranges.length / 4);
 });
 
