@@ -27,7 +27,7 @@ test("the package's bill has the bundled packages and the dependencies, in their
   const components = await readComponents(top, builtPath);
   const licences = read(top, 'dist/lib/LICENSES.txt') + read(top, 'dist/lib/ui/LICENSES.txt');
   const bundled = licences.match(/(?<=^The (?:bundles include|web view includes) )\S+(?=:$)/gm);
-  expect(bundled).toEqual(expect.arrayContaining(['undici', 'yaml', 'preact', '@lezer/common']));
+  expect(bundled).toEqual(expect.arrayContaining(['aws4', 'yaml', 'preact', '@lezer/common']));
   const { dependencies, optionalDependencies } = JSON.parse(read(top, 'package.json'));
   const installed = Object.keys({ ...dependencies, ...optionalDependencies });
   expect(new Set(components.map(({ name }) => name))).toEqual(new Set([...bundled, ...installed]));

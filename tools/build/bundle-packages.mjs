@@ -7,10 +7,9 @@ import { top } from '../lib/files.mjs';
 
 /** The specifiers that the source imports, other than those of `dependencies` in package.json. */
 const specifiers = [
-  ...['@bufbuild/protobuf/wire', '@peculiar/asn1-schema', '@peculiar/asn1-x509', 'aws4fetch'],
+  ...['@bufbuild/protobuf/wire', '@peculiar/asn1-schema', '@peculiar/asn1-x509', 'aws4'],
   ...['chrono-node/en', 'croner', 'diff', 'dotenv', 'jsonc-parser'],
-  ...['prom-client', 'properties-file/parser', 'smol-toml', 'toml-eslint-parser'],
-  ...['undici', 'yaml'],
+  ...['prom-client', 'properties-file/parser', 'smol-toml', 'toml-eslint-parser', 'yaml'],
   ...['@smithy/core/config', '@smithy/fetch-http-handler'],
 ];
 

@@ -38,7 +38,7 @@ export const modules = {
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
   'io/x509':                { kind: 'system', may: [], npm: ['@peculiar/asn1-schema', '@peculiar/asn1-x509'] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },
-  'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['@aws-sdk/credential-provider-login', '@aws-sdk/credential-provider-sso', '@aws-sdk/nested-clients', '@smithy/credential-provider-imds', '@smithy/core', '@smithy/fetch-http-handler', 'aws4fetch', 'undici'] },
+  'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['@aws-sdk/credential-provider-login', '@aws-sdk/credential-provider-sso', '@aws-sdk/nested-clients', '@smithy/credential-provider-imds', '@smithy/core', '@smithy/fetch-http-handler', 'aws4'] },
   client:                   { kind: 'ported', may: ['base', 'core/paths', 'core/locks', 'core/services', 'core/secrets', 'core/documents', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
   'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
   'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/directories', 'io/tls', 'client', 'client/discovery'], npm: ['croner', 'ws'] },

@@ -1,61 +1,53 @@
 // Sends requests to S3 and STS through the configured proxy, and with the configured certificate authorities.
 import { readFile } from 'node:fs/promises';
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
 import { BlockList, isIP } from 'node:net';
-import {
-  Agent,
-  type Dispatcher,
-  fetch,
-  Pool,
-  ProxyAgent,
-  type RequestInit as UndiciInit,
-} from 'undici';
 import { ClusterError, decodeText, limits, trimBlanks } from '../../base/index.ts';
 import type { Env } from './env.ts';
+import { type Send, sendRequest } from './http.ts';
 import { type AwsProfile, expandHome } from './profile.ts';
 import { storeRefusedError } from './store-errors.ts';
-import type { Fetch } from './web.ts';
 
-/** A request through a proxy got no response. The cause says why. */
+/** A request through a proxy got no response from the server. `status` or the cause says why. */
 export class ProxyFailure extends Error {
   readonly proxyHost: string;
+  /** The status with which the proxy has refused the request. */
+  readonly status: number | null;
 
   constructor(proxy: URL, cause: unknown) {
-    super(`the request through ${proxy.host} failed`, { cause });
+    const status = Object(cause).statusCode ?? null;
+    // Node's error for a status quotes the proxy's URL, which may contain a password.
+    super(`the request through ${proxy.host} failed`, status === null ? { cause } : {});
     this.proxyHost = proxy.host;
+    this.status = status;
   }
 }
 
 /** @throws ERR_BAD_ARGUMENT if the CA bundle cannot be used. */
-export async function createFetch(env: Env, profile: AwsProfile): Promise<Fetch> {
+export async function createSender(env: Env, profile: AwsProfile): Promise<Send> {
   const ca = await readCaBundle(env, profile);
-  // Aborting a request of HTTP/2 leaves its connection open, so a retry would reuse a dead one.
-  const tls = { allowH2: false, ...(ca !== null && { ca }) };
-  // A server may offer to keep idle connections for minutes, and each dead one would cost an attempt.
-  const poolOptions = { allowH2: false, keepAliveMaxTimeout: limits.storeIdleConnectionMs };
-  const factory = (origin: string | URL, options: object): Dispatcher =>
-    new Pool(origin, { ...options, ...poolOptions });
-  const dispatchers = new Map<string, Dispatcher>();
-  return async (url, init) => {
-    const proxy = proxyFor(new URL(url), env);
-    // Node's own `fetch` has no options for a proxy or a CA bundle, and follows NODE_USE_ENV_PROXY.
-    const uri = proxy?.href ?? '';
-    const dispatcher =
-      dispatchers.get(uri) ??
-      (proxy === null
-        ? new Agent({ connect: tls, factory })
-        : // Proxies usually allow tunnels only for HTTPS.
-          new ProxyAgent({ uri, requestTls: tls, proxyTls: tls, proxyTunnel: false, factory }));
-    dispatchers.set(uri, dispatcher);
-    const options = {
-      ...(init as Omit<UndiciInit, 'dispatcher'>),
-      headers: [...new Headers(init.headers)],
-      dispatcher,
-    };
-    try {
-      return await fetch(url, options);
-    } catch (error) {
-      throw proxy === null ? error : new ProxyFailure(proxy, error);
-    }
+  const createAgent = ({ protocol }: URL, proxy: URL | null): HttpAgent =>
+    new (protocol === 'https:' ? HttpsAgent : HttpAgent)({
+      keepAlive: true,
+      // A server may offer to keep idle connections for minutes, and each dead one would cost an attempt.
+      timeout: limits.storeIdleConnectionMs,
+      ...(ca !== null && { ca }),
+      ...(proxy !== null && { proxyEnv: { HTTP_PROXY: proxy.href, HTTPS_PROXY: proxy.href } }),
+    });
+  const agents = new Map<string, HttpAgent>();
+  return async (url, request) => {
+    const proxy = proxyFor(url, env);
+    const agent = agents.getOrInsertComputed(`${url.protocol}${proxy}`, () =>
+      createAgent(url, proxy),
+    );
+    if (proxy === null) return sendRequest(agent, url, request);
+    const response = await sendRequest(agent, url, request).catch((error: unknown) => {
+      throw new ProxyFailure(proxy, error);
+    });
+    if (response.status !== 407) return response;
+    response.body.destroy();
+    throw new ProxyFailure(proxy, { statusCode: response.status });
   };
 }
 

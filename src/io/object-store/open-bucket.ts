@@ -1,7 +1,7 @@
 import { limits } from '../../base/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
 import { resolveBucket } from './bucket.ts';
-import { createFetch } from './connection.ts';
+import { createSender } from './connection.ts';
 import { CredentialCache } from './credentials/cache.ts';
 import { CredentialFetcher } from './credentials/fetcher.ts';
 import { readProfile } from './profile.ts';
@@ -17,7 +17,7 @@ export async function openBucket(
 ): Promise<ObjectStore> {
   const profile = await readProfile();
   const bucket = resolveBucket(url, process.env, profile);
-  const send = await createFetch(process.env, profile);
+  const send = await createSender(process.env, profile);
   const fetcher = new CredentialFetcher(bucket.region, send, credentialsMs);
   const credentials = new CredentialCache(() => fetcher.fetch());
   return new S3Store(bucket, new S3Client(bucket, credentials, tryMs, send), pageNames);

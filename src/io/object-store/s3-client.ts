@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { AwsV4Signer } from 'aws4fetch';
+import aws4 from 'aws4';
 import { backoffMs, ClusterError, decodeUtf8, limits } from '../../base/index.ts';
 import {
   type Bucket,
@@ -11,6 +11,7 @@ import {
 } from './bucket.ts';
 import type { CredentialCache } from './credentials/cache.ts';
 import type { Credentials } from './credentials/values.ts';
+import { type HttpResponse, readResponseBody, type Send } from './http.ts';
 import {
   classifyNetworkError,
   classifyResponse,
@@ -19,9 +20,8 @@ import {
   type S3Response,
   unencryptedFailure,
 } from './s3-failure.ts';
-import { Download, ProgressWatchdog, uploadOptions } from './s3-transfer.ts';
+import { Download, ProgressWatchdog, uploadChunks } from './s3-transfer.ts';
 import { storeRefusedError } from './store-errors.ts';
-import { type Fetch, readResponseBody } from './web.ts';
 import { findText, parseXml } from './xml.ts';
 
 export type S3Call = {
@@ -50,14 +50,13 @@ export class S3Client {
   readonly #bucket: Bucket;
   readonly #credentials: CredentialCache;
   readonly #attemptTimeoutMs: number;
-  readonly #fetch: Fetch;
-  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  readonly #send: Send;
   #region: string;
   /** How far the server's clock is ahead of ours. */
   #serverClockAheadMs = 0;
 
-  constructor(bucket: Bucket, credentials: CredentialCache, attemptTimeoutMs: number, send: Fetch) {
-    this.#fetch = send;
+  constructor(bucket: Bucket, credentials: CredentialCache, attemptTimeoutMs: number, send: Send) {
+    this.#send = send;
     this.#bucket = bucket;
     this.#region = bucket.region;
     this.#credentials = credentials;
@@ -136,11 +135,11 @@ export class S3Client {
       return error instanceof ClusterError ? unsentFailure(error) : classifyNetworkError(error);
     }
     // A web server that is not S3 may respond with 200 to any request.
-    const isTagged = call.key === '' || call.method === 'DELETE' || reply.headers.has('etag');
+    const isTagged = call.key === '' || call.method === 'DELETE' || 'etag' in reply.headers;
     const isSuccess = reply.status >= 200 && reply.status < 300 && reply.code === '' && isTagged;
     const wantsEncryption =
       call.method === 'PUT' && encryptionHeader in this.#bucket.encryptionHeaders;
-    if (isSuccess && wantsEncryption && !reply.headers.has(encryptionHeader))
+    if (isSuccess && wantsEncryption && !(encryptionHeader in reply.headers))
       return unencryptedFailure;
     if (isSuccess || call.expectedErrorCodes?.includes(reply.code)) return reply;
     try {
@@ -171,7 +170,7 @@ export class S3Client {
       this.#region = reply.region;
       return true;
     }
-    const dateMs = Date.parse(reply.headers.get('date') ?? '');
+    const dateMs = Date.parse(reply.headers['date'] ?? '');
     const isSkewed = Math.abs(dateMs - Date.now() - this.#serverClockAheadMs) > clockSkewMsMax;
     if ((reply.status === 403 || reply.status === 400) && isSkewed && once('clock')) {
       this.#serverClockAheadMs = dateMs - Date.now();
@@ -199,9 +198,9 @@ export class S3Client {
       const region = this.#region;
       const reply = await this.#signAndSend(url, call, credentials, transfer);
       const location =
-        reply.status === 307 || reply.status === 308 ? reply.headers.get('location') : null;
+        reply.status === 307 || reply.status === 308 ? reply.headers['location'] : undefined;
       // `#correctRequestSettings` handles a response that names another region.
-      if (location === null || (reply.region ?? region) !== region) return reply;
+      if (location === undefined || (reply.region ?? region) !== region) return reply;
       url = redirectTarget(url, location, call.key);
     }
     throw storeRefusedError(
@@ -229,48 +228,41 @@ export class S3Client {
       .digest('hex');
     if (body !== undefined)
       headers['content-md5'] ??= createHash('md5').update(body).digest('base64');
-    // Each day and each renewal of the credentials add a key.
-    if (this.#signingKeys.size > 1) this.#signingKeys.clear();
-    const signed = await new AwsV4Signer({
+    headers['x-amz-date'] = new Date(Date.now() + this.#serverClockAheadMs)
+      .toISOString()
+      .replace(/[:-]|\.\d{3}/g, '');
+    const path = url.pathname + url.search;
+    const signed = aws4.sign(
+      { method, host: url.host, path, headers, service: 's3', region: this.#region },
+      credentials,
+    );
+    const response = await this.#send(url, {
       method,
-      url: url.href,
-      headers,
-      service: 's3',
-      region: this.#region,
-      accessKeyId: credentials.accessKeyId,
-      secretAccessKey: credentials.secretAccessKey,
-      sessionToken: credentials.sessionToken,
-      datetime: new Date(Date.now() + this.#serverClockAheadMs)
-        .toISOString()
-        .replace(/[:-]|\.\d{3}/g, ''),
-      cache: this.#signingKeys,
-    }).sign();
-    // Requests objects exactly as stored. The header is not signed, because proxies change it.
-    signed.headers.set('accept-encoding', 'identity');
-    // A streamed body would be sent in chunked encoding, which S3 rejects.
-    if (body !== undefined) signed.headers.set('content-length', String(body.length));
-    const response = await this.#fetch(signed.url, {
-      method,
-      headers: signed.headers,
-      ...(body !== undefined && uploadOptions(body, watchdog)),
-      redirect: 'manual',
+      headers: {
+        ...(signed.headers as Record<string, string>),
+        // Requests objects exactly as stored. The header is not signed, because proxies change it.
+        'accept-encoding': 'identity',
+        ...(body !== undefined && { 'content-length': String(body.length) }),
+      },
+      ...(body !== undefined && { body: uploadChunks(body, watchdog) }),
       signal: watchdog.signal,
     });
     watchdog.recordProgress();
-    const isObject = call.returnsObjectBody === true && response.ok && response.headers.has('etag');
+    const isObject =
+      call.returnsObjectBody === true && response.status < 300 && 'etag' in response.headers;
     if (isObject || (resumeRange !== null && response.status === 416))
       return { ...(await download.read(response, watchdog)), code: '', message: '', region: null };
     return this.#readResponse(response, watchdog);
   }
 
-  async #readResponse(response: Response, watchdog: ProgressWatchdog): Promise<S3Response> {
+  async #readResponse(response: HttpResponse, watchdog: ProgressWatchdog): Promise<S3Response> {
     const { status, headers } = response;
     const body = await readResponseBody(response, limits.storeResponseBytesMax, () =>
       watchdog.recordProgress(),
     );
     const xml = body.length === 0 ? null : parseXml(decodeUtf8(body));
     const error = xml?.name === 'Error' ? xml : null;
-    const region = headers.get('x-amz-bucket-region') ?? findText(error, 'Region') ?? '';
+    const region = headers['x-amz-bucket-region'] ?? findText(error, 'Region') ?? '';
     return {
       status,
       headers,

@@ -1,10 +1,11 @@
 // Classifies S3 and network errors, and explains them to the operator.
 import { type ErrorCode, trimBlanks } from '../../base/index.ts';
 import { ProxyFailure } from './connection.ts';
+import type { HttpHeaders } from './http.ts';
 
 export type S3Response = {
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: HttpHeaders;
   readonly body: Uint8Array;
   /** The S3 error code, or empty if the response has none. */
   readonly code: string;
@@ -113,20 +114,18 @@ const quoteMessage = (message: string): string => {
 };
 
 const notSentCodes =
-  /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
+  /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ERR_PROXY_TUNNEL)$/;
 const tlsCodes = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
 
 /** Classifies an attempt that received no complete response. */
 export function classifyNetworkError(error: unknown): S3Failure {
   const { code, message } = rootCause(error);
   const via = error instanceof ProxyFailure ? ` through the proxy ${error.proxyHost}` : '';
-  // undici reports the proxy's status only in the text.
-  const [, proxyStatus] = /^Proxy .*\((\d{3})\)/.exec(message) ?? [];
-  if (proxyStatus !== undefined) {
-    const isTransient = isTransientStatus(Number(proxyStatus));
+  if (error instanceof ProxyFailure && error.status !== null) {
+    const isTransient = isTransientStatus(error.status);
     return {
       code: isTransient ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
-      message: `no connection${via}, which responded with status ${proxyStatus}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
+      message: `no connection${via}, which responded with status ${error.status}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
       cause: error,
       isTransient,
       mayHaveExecuted: false,
@@ -144,7 +143,7 @@ export function classifyNetworkError(error: unknown): S3Failure {
   };
 }
 
-/** `fetch` reports the real failure in the cause of its error, or in one error per address. */
+/** An abort has its reason as the cause, and a failed connection has one error per address. */
 function rootCause(error: unknown): { readonly code: string; readonly message: string } {
   let inner = error;
   while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;

@@ -109,7 +109,7 @@ export class S3Store implements ObjectStore {
     const skipped = response.status === 206 ? 0 : range.from;
     const part = response.body.subarray(skipped, skipped + range.bytes);
     const [, from, all] =
-      /^bytes (\d+)-\d+\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? [];
+      /^bytes (\d+)-\d+\/(\d+)$/.exec(response.headers['content-range'] ?? '') ?? [];
     const isWhole =
       response.status !== 206 ||
       (Number(from) === range.from &&
@@ -200,7 +200,7 @@ export class S3Store implements ObjectStore {
   async nowMs(): Promise<number> {
     const query = { 'list-type': '2', 'max-keys': '1', prefix: this.#prefix };
     const response = await this.#client.request({ method: 'GET', key: '', query });
-    const dateMs = Date.parse(response.headers.get('date') ?? '');
+    const dateMs = Date.parse(response.headers['date'] ?? '');
     return Number.isNaN(dateMs) ? Date.now() : dateMs;
   }
 }

@@ -1,5 +1,6 @@
 // Transfers of request and response bodies over links that are slow or break.
 import { concatBytes, limits } from '../../base/index.ts';
+import type { HttpHeaders, HttpResponse } from './http.ts';
 
 const uploadChunkBytes = 65_536;
 
@@ -48,31 +49,19 @@ export class ProgressWatchdog {
   }
 }
 
-/** Returns the `fetch` options that send `body` and report each chunk that the socket accepts. */
-export function uploadOptions(
-  body: Uint8Array,
-  watchdog: ProgressWatchdog,
-): RequestInit & { duplex?: 'half' } {
-  if (body.length <= uploadChunkBytes) {
-    watchdog.recordProgress(body.length);
-    return { body: body as Uint8Array<ArrayBuffer> };
-  }
-  let sent = 0;
-  const pull = (controller: ReadableStreamDefaultController<Uint8Array>) => {
+/** Returns `body` in chunks, and reports each chunk that the socket accepts. */
+export function* uploadChunks(body: Uint8Array, watchdog: ProgressWatchdog): Generator<Uint8Array> {
+  for (let sent = 0; sent < body.length; sent += uploadChunkBytes) {
     const chunk = body.subarray(sent, sent + uploadChunkBytes);
-    sent += chunk.length;
-    watchdog.recordProgress(Math.min(sent, limits.storeBufferedBytesMax));
-    controller.enqueue(chunk);
-    if (sent === body.length) controller.close();
-  };
-  // With credentials, `fetch` tries to resend the body after a 401, which a stream does not allow.
-  return { body: new ReadableStream({ pull }), duplex: 'half', credentials: 'omit' };
+    watchdog.recordProgress(Math.min(sent + chunk.length, limits.storeBufferedBytesMax));
+    yield chunk;
+  }
 }
 
 /** The status and headers of the response that started a download, and the byte range of its body. */
 type DownloadHead = {
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: HttpHeaders;
   readonly range: { readonly firstByte: number; readonly lastByte: number } | null;
 };
 
@@ -110,9 +99,9 @@ export class Download {
    *
    * @throws if the body breaks off, or the object was replaced since the last attempt
    */
-  async read(response: Response, watchdog: ProgressWatchdog) {
+  async read(response: HttpResponse, watchdog: ProgressWatchdog) {
     const head = this.#resumeOrRestart(response);
-    for await (const chunk of response.body ?? []) {
+    for await (const chunk of response.body) {
       this.#chunks.push(chunk);
       this.#receivedBytes += chunk.length;
       if (head.range !== null)
@@ -121,12 +110,10 @@ export class Download {
     }
     // A server may send less of a range than was requested.
     if (this.resumeRange !== null) throw new Error('the response is incomplete');
-    const [only] = this.#chunks;
-    const body = only !== undefined && this.#chunks.length === 1 ? only : concatBytes(this.#chunks);
-    return { status: head.status, headers: head.headers, body };
+    return { status: head.status, headers: head.headers, body: concatBytes(this.#chunks) };
   }
 
-  #resumeOrRestart(response: Response): DownloadHead {
+  #resumeOrRestart(response: HttpResponse): DownloadHead {
     const { status, headers } = response;
     const range = parseRange(response);
     const before = this.#head;
@@ -134,13 +121,13 @@ export class Download {
     const isResumed = before !== null && this.resumeRange !== null && status !== 200;
     const isNextPart =
       isResumed &&
-      headers.get('etag') === before.headers.get('etag') &&
+      headers['etag'] === before.headers['etag'] &&
       range?.firstByte === (before.range?.firstByte ?? 0) + this.#receivedBytes;
     if (isNextPart) return before;
     this.#chunks = [];
     this.#receivedBytes = 0;
     if (isResumed) {
-      void response.body?.cancel().catch(() => {});
+      response.body.destroy();
       throw new Error('the object changed during the download');
     }
     this.#head = { status, headers, range };
@@ -148,13 +135,11 @@ export class Download {
   }
 }
 
-function parseRange({ status, headers }: Response): DownloadHead['range'] {
-  // `fetch` decodes such a body, so the bytes received are not offsets in the object.
-  if ((headers.get('content-encoding') ?? 'identity') !== 'identity') return null;
+function parseRange({ status, headers }: HttpResponse): DownloadHead['range'] {
   if (status === 200) {
-    const length = Number(headers.get('content-length'));
+    const length = Number(headers['content-length']);
     return length > 0 ? { firstByte: 0, lastByte: length - 1 } : null;
   }
-  const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(headers.get('content-range') ?? '') ?? [];
+  const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(headers['content-range'] ?? '') ?? [];
   return first === undefined ? null : { firstByte: Number(first), lastByte: Number(last) };
 }

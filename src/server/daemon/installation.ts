@@ -11,8 +11,7 @@ const s3Packages = [
   '@aws-sdk/credential-provider-sso',
   '@smithy/core/config',
   '@smithy/fetch-http-handler',
-  'aws4fetch',
-  'undici',
+  'aws4',
 ];
 
 const usesS3 = ({ backup }: DaemonOptions): boolean => /^s3:/i.test(backup?.url ?? '');

@@ -2,10 +2,14 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createSecureServer } from 'node:http2';
+import { createServer } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
-import { createFetch } from '../../../src/io/object-store/connection.ts';
+import { createSender } from '../../../src/io/object-store/connection.ts';
 import { pemFile } from '../../support/certificates.ts';
 import { forwardProxy, listen } from './support/network.ts';
+
+const plain = { method: 'GET', headers: {}, signal: new AbortController().signal };
 
 describe.each(['directly', 'through a proxy'])(
   'to a server with HTTP/2 that is reached %s',
@@ -15,8 +19,9 @@ describe.each(['directly', 'through a proxy'])(
       const server = createSecureServer({ ...files, allowHTTP1: true }, respond);
       const url = `https://127.0.0.1:${await listen(server)}`;
       const proxy = route === 'directly' ? '' : (await forwardProxy()).address;
-      const send = await createFetch({ AWS_CA_BUNDLE: pemFile('ca'), HTTPS_PROXY: proxy }, {});
-      return { server, get: async (init = {}) => (await send(url, init)).text() };
+      const send = await createSender({ AWS_CA_BUNDLE: pemFile('ca'), HTTPS_PROXY: proxy }, {});
+      const get = async (more = {}) => text((await send(new URL(url), { ...plain, ...more })).body);
+      return { server, get };
     }
 
     test('a retry uses a new connection', async () => {
@@ -45,3 +50,27 @@ describe.each(['directly', 'through a proxy'])(
     });
   },
 );
+
+test('an abort ends a request whose proxy does not respond', async () => {
+  const timeout = new AbortController();
+  const port = await listen(createServer(() => timeout.abort(new Error('no progress'))));
+  const send = await createSender({ HTTPS_PROXY: `127.0.0.1:${port}` }, {});
+  const sent = send(new URL('https://127.0.0.1:1'), { ...plain, signal: timeout.signal });
+  await expect(sent).rejects.toMatchObject({ cause: { message: 'no progress' } });
+});
+
+test('an upload ends when the server has refused it', async () => {
+  const server = createServer((socket) => {
+    socket.on('error', () => {}).write('HTTP/1.1 403 No\r\ncontent-length: 2\r\n\r\nno');
+  });
+  const url = new URL(`http://127.0.0.1:${await listen(server)}`);
+  const accepted = once(server, 'connection');
+  const send = await createSender({}, {});
+  const body = Array(1024).fill(new Uint8Array(2 ** 16));
+  const headers = { 'content-length': String(2 ** 26) };
+  const response = await send(url, { ...plain, method: 'PUT', headers, body });
+  expect([response.status, await text(response.body)]).toEqual([403, 'no']);
+  const [socket] = await accepted;
+  await new Promise((closed) => socket.on('close', closed).resume());
+  expect(socket.bytesRead).toBeLessThan(2 ** 26);
+});

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
-import { createFetch } from '../../../src/io/object-store/connection.ts';
+import { createSender } from '../../../src/io/object-store/connection.ts';
 import { CredentialCache } from '../../../src/io/object-store/credentials/cache.ts';
 import { getContainerUrl } from '../../../src/io/object-store/credentials/container.ts';
 import { CredentialFetcher } from '../../../src/io/object-store/credentials/fetcher.ts';
@@ -21,7 +21,7 @@ beforeEach(async () => {
 
 const createFetcher = async (more = {}) => {
   use(more);
-  return new CredentialFetcher('eu-west-3', await createFetch(process.env, {}), 60_000);
+  return new CredentialFetcher('eu-west-3', await createSender(process.env, {}), 60_000);
 };
 const find = async (more = {}) => (await createFetcher(more)).fetch();
 const failure = (code: string, text: string) => ({ code, message: expect.stringContaining(text) });

@@ -5,7 +5,7 @@ import { getDefaultRoleAssumer } from '@aws-sdk/nested-clients/sts';
 import { FetchHttpHandler } from '@smithy/fetch-http-handler';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { createFetch } from '../../../src/io/object-store/connection.ts';
+import { createSender } from '../../../src/io/object-store/connection.ts';
 import { CredentialFetcher } from '../../../src/io/object-store/credentials/fetcher.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
 import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
@@ -51,7 +51,7 @@ describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
       AWS_ACCESS_KEY_ID: '',
       AWS_SECRET_ACCESS_KEY: '',
     });
-    const fetcher = new CredentialFetcher('us-east-1', await createFetch({}, {}), 60_000);
+    const fetcher = new CredentialFetcher('us-east-1', await createSender({}, {}), 60_000);
     expect((await fetcher.fetch()).sessionToken).not.toBe('');
     await verifyStore(await openStore('s3://backups/role'));
   });

@@ -1,6 +1,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globalAgent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
 import { objectUrl, resolveBucket } from '../../../src/io/object-store/bucket.ts';
@@ -107,11 +109,11 @@ describe('proxy', () => {
     await expect((await open(env, endpoint)).read('a')).rejects.toMatchObject(refusal('ALTNAME'));
   });
 
-  test("is not chosen by Node's own fetch, which follows NODE_USE_ENV_PROXY", async () => {
-    const globalFetch = vi.spyOn(globalThis, 'fetch');
-    onTestFinished(() => globalFetch.mockRestore());
+  test("is not chosen by Node's global agent, which follows NODE_USE_ENV_PROXY", async () => {
+    const addRequest = vi.spyOn(globalAgent, 'addRequest');
+    onTestFinished(() => addRequest.mockRestore());
     await exercise(await open());
-    expect(globalFetch).not.toHaveBeenCalled();
+    expect(addRequest).not.toHaveBeenCalled();
   });
 
   test('forwards plain HTTP without a tunnel', async () => {
@@ -130,7 +132,7 @@ describe('proxy', () => {
       const store = await open({ HTTPS_PROXY: proxy, HTTP_PROXY: proxy }, endpoint);
       const error = await store.create('a', utf8('x')).catch((reason) => reason);
       expect(error).toMatchObject(refusal(`proxy ${address}, which responded with status 407`));
-      expect(error.message).not.toContain('hunter2');
+      expect(inspect(error, { depth: null })).not.toContain('hunter2');
     },
   );
 

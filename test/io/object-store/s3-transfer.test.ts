@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { openBucket } from '../../../src/io/object-store/open-bucket.ts';
-import { ProgressWatchdog, uploadOptions } from '../../../src/io/object-store/s3-transfer.ts';
+import { ProgressWatchdog, uploadChunks } from '../../../src/io/object-store/s3-transfer.ts';
 import { until } from '../../support/until.ts';
 import { useS3Env } from './support/env.ts';
 
@@ -125,11 +125,10 @@ test('streams a large upload with its length, as S3 requires', async () => {
 test('aborts an upload only when the socket stops accepting data', async () => {
   const watchdog = new ProgressWatchdog(limits.storeTryMs);
   watchdog.start();
-  const { body } = uploadOptions(new Uint8Array(16 * 2 ** 20), watchdog);
-  const reader = (body as ReadableStream).getReader();
+  const chunks = uploadChunks(new Uint8Array(16 * 2 ** 20), watchdog);
   // 64 KiB in 8 s, for half an hour.
   for (let chunk = 0; chunk < 225; chunk++) {
-    await reader.read();
+    chunks.next();
     await vi.advanceTimersByTimeAsync(8000);
   }
   expect(watchdog.signal.aborted).toBe(false);

@@ -42,7 +42,7 @@ const embedded = `require('./dist/lib/node.cjs').startNode({ listen: '127.0.0.1:
 const cases = [
   ['the package @bufbuild/protobuf/wire', /protobuf-wire\.cjs$/, doozerd('--etcd', '127.0.0.1:0')],
   ['the package bcryptjs', /bcryptjs$/, doozerd()],
-  ['the package undici', /undici\.cjs$/, doozerd('--backup', 's3://bucket', '--data-dir', 'data')],
+  ['the package aws4', /aws4\.cjs$/, doozerd('--backup', 's3://bucket', '--data-dir', 'data')],
   ['the web view', /code-editor-\w+\.js$/, doozerd('--web', '127.0.0.1:0')],
   ['the backup process', /open-bucket-\w+\.js$/, ['-e', embedded]],
 ];
@@ -71,8 +71,7 @@ test('the check covers every package that the bundle of doozerd can load after t
   const checked = [
     '@bufbuild/protobuf/wire',
     'bcryptjs',
-    'aws4fetch',
-    'undici',
+    'aws4',
     '@aws-sdk/credential-provider-sso',
     '@smithy/core/config',
     '@smithy/fetch-http-handler',

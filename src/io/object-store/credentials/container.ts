@@ -1,10 +1,10 @@
 // Gets the credentials of the container's role. The SDK's provider cannot be cancelled, so each
 // response that stalled would leave a connection open, and keep a command from exiting.
 import { decodeUtf8, limits, parseRecord } from '../../../base/index.ts';
-import { createFetch } from '../connection.ts';
+import { createSender } from '../connection.ts';
 import type { Env } from '../env.ts';
+import { readResponseBody, type Send } from '../http.ts';
 import { classifyNetworkError, isTransientStatus } from '../s3-failure.ts';
-import { type Fetch, readResponseBody } from '../web.ts';
 import { readTokenFile } from './token-file.ts';
 import { type Identity, outage, refusal, toIdentity } from './values.ts';
 
@@ -13,7 +13,7 @@ const ecsOrigin = 'http://169.254.170.2';
 const localHosts = /^(?:localhost|127(?:\.\d+){3}|\[::1\]|169\.254\.170\.23?|\[fd00:ec2::23\])$/;
 
 /** Uses no proxy. */
-let directFetch: Promise<Fetch> | undefined;
+let directSender: Promise<Send> | undefined;
 
 /** @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE */
 export async function fetchContainerRole(
@@ -26,7 +26,6 @@ export async function fetchContainerRole(
   const token = file
     ? await readTokenFile(source, file)
     : env['AWS_CONTAINER_AUTHORIZATION_TOKEN']?.trim();
-  // The error of `Headers` would quote the value.
   if (/[^ -~]/.test(token ?? ''))
     throw refusal(source, 'the authorization token has an invalid character');
   const { status, body } = await get(url, token, timeoutMs).catch((error: unknown) => {
@@ -60,11 +59,11 @@ export function getContainerUrl(source: string, env: Env): URL {
 }
 
 async function get(url: URL, token: string | undefined, timeoutMs: number) {
-  directFetch ??= createFetch({}, {});
-  const send = await directFetch;
+  directSender ??= createSender({}, {});
+  const send = await directSender;
   const response = await send(url, {
+    method: 'GET',
     headers: token ? { authorization: token } : {},
-    redirect: 'manual',
     signal: AbortSignal.timeout(timeoutMs),
   });
   return {

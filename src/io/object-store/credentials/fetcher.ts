@@ -1,7 +1,8 @@
 // Fetches credentials from one source. A failure never leads to another source.
+
+import type { Send } from '../http.ts';
 import { findUnreadableFiles, readSections } from '../profile.ts';
 import { storeRefusedError } from '../store-errors.ts';
-import type { Fetch } from '../web.ts';
 import { fetchContainerRole } from './container.ts';
 import { fetchInstanceRole } from './instance.ts';
 import { runCredentialProcess } from './process.ts';
@@ -16,7 +17,7 @@ export class CredentialFetcher {
   #source: Source | null = null;
 
   /** `send` makes the requests to STS and SSO. */
-  constructor(region: string, send: Fetch, timeoutMs: number) {
+  constructor(region: string, send: Send, timeoutMs: number) {
     this.#services = new CredentialServices(region, send, timeoutMs);
     this.#timeoutMs = timeoutMs;
   }

@@ -7,9 +7,9 @@ import {
 } from '@aws-sdk/nested-clients/sts';
 import { FetchHttpHandler } from '@smithy/fetch-http-handler';
 import { ClusterError, errorMessage, limits } from '../../../base/index.ts';
+import { readResponseBody, type Send } from '../http.ts';
 import { expandHome } from '../profile.ts';
 import { classifyNetworkError, isTransientStatus } from '../s3-failure.ts';
-import { type Fetch, readResponseBody } from '../web.ts';
 import type { Source } from './sources.ts';
 import { readTokenFile } from './token-file.ts';
 import { type Credentials, type Identity, outage, refusal } from './values.ts';
@@ -23,12 +23,12 @@ const ssoRefreshPauseMs = 30_000;
 /** Each method throws ERR_STORE_REFUSED or ERR_STORE_UNREACHABLE. */
 export class CredentialServices {
   readonly #region: string;
-  readonly #send: Fetch;
+  readonly #send: Send;
   readonly #timeoutMs: number;
   /** How the latest request failed. The SDK's errors for SSO do not say. */
   #failure: (RequestFailure & { readonly atMs: number }) | null = null;
 
-  constructor(region: string, send: Fetch, timeoutMs: number) {
+  constructor(region: string, send: Send, timeoutMs: number) {
     this.#region = region;
     this.#send = send;
     this.#timeoutMs = timeoutMs;
@@ -91,8 +91,16 @@ export class CredentialServices {
       this.#failure = { reason, isTransient, atMs: performance.now() };
     };
     try {
-      const body = request.body && (await request.arrayBuffer());
-      const response = await this.#send(url, { method, headers, body, signal, redirect: 'manual' });
+      const body = request.body && (await request.bytes());
+      const response = await this.#send(new URL(url), {
+        method,
+        headers: {
+          ...Object.fromEntries(headers),
+          ...(body && { 'content-length': String(body.length) }),
+        },
+        ...(body && { body: [body] }),
+        signal,
+      });
       const { status } = response;
       const bytes = await readResponseBody(response, limits.storeResponseBytesMax);
       this.#failure = null;
@@ -100,7 +108,7 @@ export class CredentialServices {
         record({ reason: `${host} responded with status ${status}`, isTransient: true });
       return new Response(bytes as Uint8Array<ArrayBuffer>, {
         status,
-        headers: [...response.headers],
+        headers: response.headers as Record<string, string>,
       });
     } catch (error) {
       const { code, message } = error instanceof ClusterError ? error : classifyNetworkError(error);

@@ -33,7 +33,6 @@ export const outage = (source: string, reason: string): ClusterError =>
 export function toCredentials(source: string, identity: Identity): Credentials {
   const accessKeyId = trimBlanks(identity.accessKeyId);
   const sessionToken = trimBlanks(identity.sessionToken ?? '');
-  // The error of `Headers` would quote the value.
   if (/[^ -~\xa0-\xff]/.test(accessKeyId + sessionToken))
     throw refusal(source, 'the access key or the session token has an invalid character');
   const secretAccessKey = trimBlanks(identity.secretAccessKey);
