@@ -1,7 +1,8 @@
 // One HTTP request. It does not use `fetch`, which adds 16 MiB to each process that loads it with a dispatcher.
-import { type Agent, type IncomingMessage, request as startRequest } from 'node:http';
+import { Agent as HttpAgent, type IncomingMessage, request as startRequest } from 'node:http';
+import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import { addAbortSignal, Readable } from 'node:stream';
-import { concatBytes, limits } from '../../base/index.ts';
+import { concatBytes } from '../../base/index.ts';
 
 export type HttpRequest = {
   readonly method: string;
@@ -26,20 +27,20 @@ export type HttpResponse = {
 /** Follows no redirect. */
 export type Send = (url: URL, request: HttpRequest) => Promise<HttpResponse>;
 
-/** `agent` must be for the protocol of `url`. */
+export const createAgent = ({ protocol }: URL, options: AgentOptions): HttpAgent =>
+  new (protocol === 'https:' ? HttpsAgent : HttpAgent)(options);
+
+/** `target` has the address, an agent for its protocol, and any headers for a proxy. */
 export async function sendRequest(
-  agent: Agent,
-  url: URL,
+  target: RequestOptions,
   { body = [], headers, method, signal }: HttpRequest,
 ): Promise<HttpResponse> {
   signal.throwIfAborted();
-  const request = startRequest(url, {
-    agent,
+  const request = startRequest({
+    ...target,
     method,
-    headers: { 'user-agent': 'doozer', ...headers },
+    headers: { 'user-agent': 'doozer', ...headers, ...(target.headers as HttpHeaders) },
     signal,
-    // This bounds only the wait for a proxy's tunnel.
-    timeout: limits.storeTryMs,
   });
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   request.on('response', resolve).on('error', reject);

@@ -1,7 +1,7 @@
 // Classifies S3 and network errors, and explains them to the operator.
 import { type ErrorCode, trimBlanks } from '../../base/index.ts';
-import { ProxyFailure } from './connection.ts';
 import type { HttpHeaders } from './http.ts';
+import { ProxyFailure } from './proxy.ts';
 
 export type S3Response = {
   readonly status: number;
@@ -113,8 +113,7 @@ const quoteMessage = (message: string): string => {
   return words === '' ? '' : `, "${words.slice(0, 200)}"`;
 };
 
-const notSentCodes =
-  /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ERR_PROXY_TUNNEL)$/;
+const notSentCodes = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH)$/;
 const tlsCodes = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
 
 /** Classifies an attempt that received no complete response. */

@@ -108,7 +108,7 @@ export class CredentialServices {
         record({ reason: `${host} responded with status ${status}`, isTransient: true });
       return new Response(bytes as Uint8Array<ArrayBuffer>, {
         status,
-        headers: response.headers as Record<string, string>,
+        headers: response.headers,
       });
     } catch (error) {
       const { code, message } = error instanceof ClusterError ? error : classifyNetworkError(error);
