@@ -16,6 +16,7 @@ Runs each case for several rounds on three loopback nodes, with data on disk and
   --dist FOLDER       measure another build: a built checkout or its dist directory
   --failovers N       number of leader kills and stops (default 30; a third as many for peers)
   --files-part P      scales the files, services and watches of the large cases, for a quick run (default 1)
+  --pace-part P       scales the writes per second of kube-node and kube-cluster, for a slow machine (default 1)
   --every BYTES       put-snapshot: log bytes between snapshots (default 40000000; 0 uses the node's default)
   --load go|node      load generator for the legacy protocol (default go, if installed)
   --node-args="..."   Node.js options for doozerd, such as --cpu-prof
@@ -37,6 +38,7 @@ const spec = {
   dist: { type: 'string' },
   failovers: { type: 'string', default: '30' },
   'files-part': { type: 'string', default: '1' },
+  'pace-part': { type: 'string', default: '1' },
   every: { type: 'string', default: '40000000' },
   load: { type: 'string' },
   'node-args': { type: 'string', default: '' },
@@ -53,6 +55,7 @@ const bounds = {
   secs: [0.1, 600],
   failovers: [1, 1000],
   'files-part': [0.0001, 10],
+  'pace-part': [0.01, 10],
   every: [0, 1e9],
 };
 
@@ -64,12 +67,19 @@ const bounds = {
 export function parseOptions(words, names, groups = {}) {
   const { values, positionals } = parse(words);
   const numbers = Object.keys(bounds).map((name) => [name, parseNumber(name, values[name])]);
-  const { rounds, secs, failovers, every, 'files-part': filesPart } = Object.fromEntries(numbers);
+  const {
+    rounds,
+    secs,
+    failovers,
+    every,
+    'files-part': filesPart,
+    'pace-part': pacePart,
+  } = Object.fromEntries(numbers);
   if (values.load !== undefined && !['go', 'node'].includes(values.load)) {
     throw new Error(`Invalid --load "${values.load}": expected go or node`);
   }
   return {
-    ...{ rounds, secs, failovers, every, filesPart },
+    ...{ rounds, secs, failovers, every, filesPart, pacePart },
     cases: parseCases(values.micro ? 'micro' : values.cases, names, groups),
     builds: parseBuilds(values, positionals),
     peers: values.peers,

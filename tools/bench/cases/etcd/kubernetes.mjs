@@ -124,8 +124,8 @@ export const kubernetesCases = [
 
 const unpaced = (writes) => ({ writes, rate: 20_000, secs: 3600, compact: 0, list: 0, n: 1 });
 
-const paced = (rate, { secs }, part = 1) => ({
-  rate,
+const paced = (rate, { pacePart, secs }, part = 1) => ({
+  rate: Math.ceil(rate * pacePart),
   secs: Math.ceil(Math.max(loadSecondsMin * Math.min(1, part), secs)),
   compact: compactionSeconds,
 });
