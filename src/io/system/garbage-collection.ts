@@ -1,7 +1,8 @@
 // Makes V8 run fewer full collections while large values pass through a node. By default it counts
-// new buffers against the heap's allowance, which may be only 8 MB. ADR 30 has the reasoning.
+// new buffers against the heap's allowance, which may be only 8 MB. See docs/internals/hot-paths.md.
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { BufferCollector } from './buffer-collector.ts';
 import { memoryLimits } from './memory.ts';
 
 const mib = 1024 * 1024;
@@ -42,7 +43,9 @@ function observeCollections(): void {
   const allowance = new HeapAllowance(getHeapStatistics().used_heap_size, (percent) =>
     setFlagsFromString(`--heap-growing-percent=${percent}`),
   );
+  const buffers = new BufferCollector();
   new PerformanceObserver((list) => {
+    buffers.onGarbageCollected();
     const isFull = list.getEntries().some(isFullCollection);
     allowance.onGarbageCollected(isFull, getHeapStatistics().used_heap_size);
   }).observe({ entryTypes: ['gc'] });

@@ -50,6 +50,28 @@ test('this version of Node accepts the flags, and the process still exits', () =
 
 const isTuned = knowsFlags() && memoryLimits().processBytes >= gib;
 
+test.runIf(isTuned)('frees buffers although nothing else starts a collection', () => {
+  const module = new URL('../../../src/io/system/garbage-collection.ts', import.meta.url);
+  const program = `
+    import { setTimeout as pause } from 'node:timers/promises';
+    const { tuneGarbageCollection } = await import(${JSON.stringify(module)});
+    tuneGarbageCollection();
+    gc();
+    await pause(1);
+    gc();
+    let mostBytes = 0;
+    for (let i = 0; i < 40; i++) {
+      await pause(21);
+      Buffer.allocUnsafeSlow(${4 * mib});
+      mostBytes = Math.max(mostBytes, process.memoryUsage().arrayBuffers);
+    }
+    console.log(mostBytes);`;
+  const words = ['--expose-gc', '--input-type=module', '-e', program];
+  const mostBytes = JSON.parse(spawnSync(process.execPath, words, { encoding: 'utf8' }).stdout);
+  // V8 itself waits for 64 MiB.
+  expect(mostBytes).toBeLessThan(60 * mib);
+});
+
 test.runIf(isTuned)('a restore tunes the collector @slow', () => {
   // The tag is derived from V8's flags.
   const probe = `import { cachedDataVersionTag as tag } from 'node:v8';
