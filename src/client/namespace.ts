@@ -67,6 +67,7 @@ import {
   toLiveLeaseId,
 } from './leases/lease.ts';
 import type { ClientLeases } from './leases/leases.ts';
+import type { ExpiringWrite } from './leases/ttl-fallback.ts';
 import { orWithLease, rethrowWithUpgradeAdvice, setWithLease } from './leases/ttl-fallback.ts';
 import { AwaitingFrame } from './locks/awaiting-frame.ts';
 import { detectDeadlock } from './locks/deadlock.ts';
@@ -127,8 +128,6 @@ import type {
   WatchOptions,
   WindowOptions,
 } from './types.ts';
-
-type SetWithTtl = Omit<Parameters<typeof setWithLease>[2], 'absolute'>;
 
 /**
  * The methods that work on paths. A `Client` is the namespace of the whole tree, and `namespace`
@@ -327,7 +326,7 @@ export class Namespace {
     return (await this.#sendWrite(action, request, options, { sizeBytes })).revision;
   }
 
-  #setWithTtl(write: SetWithTtl, options: CallOptions): Promise<number> {
+  #setWithTtl(write: Omit<ExpiringWrite, 'absolute'>, options: CallOptions): Promise<number> {
     const { action, bytes: body, guard, ifRevision, path, ttlMs } = write;
     const sizeBytes = estimateWriteSize(action, path, body);
     const absolute = this.#prefix.prepend(path);

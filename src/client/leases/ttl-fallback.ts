@@ -41,7 +41,7 @@ export function orWithLease<Result>(
   );
 }
 
-type ExpiringWrite = {
+export type ExpiringWrite = {
   readonly action: string;
   readonly path: string;
   /** The path in the whole tree. */
