@@ -33,7 +33,10 @@ export class TestConsole {
   async openShared(urlPath: string, secret = secrets.rw): Promise<Page> {
     const page = await this.#chromium.page();
     await page.goto(`${this.at}/livez`);
-    await page.evaluate((text) => sessionStorage.setItem('doozer-secret', text), secret);
+    await page.evaluate((text) => {
+      sessionStorage.removeItem('doozer-visitor');
+      sessionStorage.setItem('doozer-secret', text);
+    }, secret);
     await page.goto(this.at + urlPath);
     return page;
   }
