@@ -126,7 +126,7 @@ describe('doozer access add', () => {
     const second = await access('add', 'b', '-read', '/**');
     expect(second.errors).not.toMatch(/quote|first/);
     expect((await access('remove', 'a')).errors).toBe('');
-    expect((await access('remove', 'b')).errors).toContain('can read again');
+    expect((await access('remove', 'b')).errors).toContain('regain the access');
   });
 });
 

@@ -115,7 +115,7 @@ export async function removeAccount(
   await (await import('./evict.ts')).reportRemainingLeases(context, name);
   if (names.length === 1) {
     context.printNotice(
-      'this was the last account, so clients without a secret can read again, unless DOOZERD_READ_ONLY_SECRET is set',
+      'this was the last account, so clients without a secret regain the access that the nodes allow them, if any',
     );
   }
 }
