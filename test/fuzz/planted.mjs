@@ -12,7 +12,7 @@ const bugs = {
   },
   promise: () => new Promise(() => {}),
   slow() {
-    for (const endMs = cpuMs() + 120; cpuMs() < endMs;);
+    for (const endMs = cpuMs() + 420; cpuMs() < endMs;);
   },
   buffer: () => kept.push(new ArrayBuffer(2 ** 28)),
 };

@@ -1,5 +1,3 @@
-import { load } from './load.mjs';
-
 const { memoryDisk } = await import('../../sim/disk/memory-disk.ts');
 
 /** A mutated size must fail a write, and not exhaust the memory. */

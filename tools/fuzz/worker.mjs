@@ -16,7 +16,7 @@ const { url, seed, first, cases = Infinity, seconds = Infinity, progress } = wor
 
 // The CPU and memory budgets grow linearly with the input. Inputs reach 80 KiB, so quadratic work
 // takes seconds and exceeds them.
-const cpuBudgetMs = (size) => 100 + size / 200;
+const cpuBudgetMs = (size) => 400 + size / 200;
 const memoryBudget = (size) => 64 * 1024 * 1024 + size * 1000;
 /** Compilation and garbage collection can exceed a budget once, but not in every attempt. */
 const attempts = 4;

@@ -86,8 +86,8 @@ export const readRow =
   ): Row<Tools> =>
   async (tools, outage) => {
     const isFound = (text: string) => expected.every((part) => text.includes(part));
-    const first = await eventually(async () =>
-      must(await inTurn(() => read(tools)), 'it works before the outage'),
+    const first = await inTurn(() =>
+      eventually(async () => must(await read(tools), 'it works before the outage')),
     );
     if (!isFound(first)) throw new Error(`unexpected result before the outage: ${first}`);
     // A read at a revision waits until a new cluster has reached it.
