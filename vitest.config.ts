@@ -74,7 +74,10 @@ const integration = createProject(
     execArgv: [quickOptimiser],
   },
 );
-const alone = createProject('alone', isolatedTests, [], { isolate: true });
+// A compilation in the background retains the objects that it has seen, which a busy machine can delay
+// beyond a measurement of the heap.
+const aloneOptions = { isolate: true, execArgv: ['--no-concurrent-recompilation'] };
+const alone = createProject('alone', isolatedTests, [], aloneOptions);
 
 // Projects run in the order of their names, so the short logic tests keep all workers busy at the end.
 // Tests with real nodes spend much of their time waiting, though less at their full size.

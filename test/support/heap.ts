@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'vitest';
+import { until } from './until.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -14,6 +15,16 @@ export async function measureMemory(): Promise<number> {
   }
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   return heapUsed + arrayBuffers;
+}
+
+/** Collects garbage until `condition` holds. One collection is not enough while a compilation runs. */
+export async function collectUntil(condition: () => boolean): Promise<void> {
+  await until(async () => {
+    // A WeakRef keeps its target until the end of the job that created or read it.
+    await new Promise(setImmediate);
+    collectGarbage();
+    return condition();
+  }, String(condition));
 }
 
 export type EstimateCase = {

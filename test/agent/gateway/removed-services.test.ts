@@ -1,12 +1,10 @@
 // A gateway retains nothing for services that no longer exist.
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { ProxyRequestCounts } from '../../../src/agent/gateway/proxy/counts.ts';
 import { Zone } from '../../../src/agent/gateway/zone.ts';
 import { limits } from '../../../src/base/index.ts';
 import { encodeQuery } from '../../support/dns.ts';
-import { until } from '../../support/until.ts';
+import { collectUntil } from '../../support/heap.ts';
 import { instance, sendRequest, startProxy } from './proxy/support/proxied.ts';
 import { createTable } from './support/tables.ts';
 
@@ -49,9 +47,7 @@ it('frees the cached DNS responses of removed services', async () => {
     retire(site, `s${i}`);
     return reference;
   });
-  setFlagsFromString('--expose-gc');
-  await until(() => {
-    runInNewContext('gc')();
+  await collectUntil(() => {
     ask('s0');
     return endpoints.filter((one) => one.deref()).length < 10;
   });

@@ -1,13 +1,12 @@
 // Most revisions have no stored view, but must still read exactly as they were.
 
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { CursorCache, leaseKey, type Operation, type View } from '../../../src/core/tree/index.ts';
 import { History } from '../../../src/core/watch/index.ts';
+import { collectUntil } from '../../support/heap.ts';
 import { scale } from '../../support/scale.ts';
 import { childAt } from '../../support/scan.ts';
 import { Driver } from '../tree/driver.ts';
@@ -130,8 +129,6 @@ test('repeated reads of a revision return the same view, so cursors stay valid',
 });
 
 test('the values that a large transaction deletes are released without a further write', async () => {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc');
   const driver = new Driver(undefined, false);
   const history = new History({ ...generousOptions, bytesMax: 1000, eventBytesMax: 0 });
   const paths = Array.from({ length: 8 }, (_, i) => path(`/d/${i}`));
@@ -148,10 +145,7 @@ test('the values that a large transaction deletes are released without a further
   };
   const first = fillAndDelete();
   expect(driver.state.files.has(paths[0])).toBe(false);
-  // A WeakRef keeps its target until the end of the job that created it.
-  await new Promise(setImmediate);
-  collect();
-  expect(first.deref()).toBeUndefined();
+  await collectUntil(() => first.deref() === undefined);
   take(driver.set('/later'));
   expect(history.viewAt(driver.state.revision)).toBe(driver.state);
 });

@@ -1,6 +1,3 @@
-import { setImmediate } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { leaseId, limits, utf8 } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
@@ -15,6 +12,7 @@ import {
   scanEtcdResults,
 } from '../../../../src/core/tree/index.ts';
 import { etcdChangesAt } from '../../../support/etcd-changes.ts';
+import { collectUntil } from '../../../support/heap.ts';
 import { finish } from '../../../support/scan.ts';
 import { Driver } from '../driver.ts';
 import { del, EtcdDriver, plainKv, put, range, txn } from './support.ts';
@@ -329,10 +327,7 @@ it.each([1, 1024])(
     for (let n = 1; n <= count; n++) etcd = change(n);
     const rejected = (() => new WeakRef(change(count + 1).keys.get('a')))();
     etcd = change(count + 1);
-    await setImmediate();
-    setFlagsFromString('--expose-gc');
-    runInNewContext('gc')();
-    expect(rejected.deref()).toBeUndefined();
+    await collectUntil(() => rejected.deref() === undefined);
     expect(etcd.history.slice(count - 1, count + 1).at(-1)?.kv).toBe(etcd.keys.get('a'));
   },
 );
