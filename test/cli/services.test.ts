@@ -50,6 +50,18 @@ b         10.0.0.3:80  failing  -    100     -          a b
     expect(JSON.parse(json)).toMatchObject({ service: 'web', id: 'b', state: 'failing' });
   });
 
+  it.each([[], ['web'], ['-json'], ['-json', 'web']].map((words) => [words]))(
+    'masks a password in a stored reason, with the arguments %j',
+    async (words) => {
+      const reason = 'password=hunter3';
+      const failing = { address: '10.0.0.3:80', static: true, state: 'failing', reason };
+      cluster.set('/service/web/b', JSON.stringify(failing));
+      const { output } = await run(...words);
+      expect(output).toContain('password=(hidden)');
+      expect(output).not.toContain('hunter3');
+    },
+  );
+
   it('takes an instance out of rotation and puts it back', async () => {
     expect((await run('-weight', '0', 'web', 'a')).output).toContain('is out');
     expect(cluster.textAt('/service/web/a.weight')).toBe('0');

@@ -17,7 +17,7 @@
 export const modules = {
   base:                     { kind: 'pure',   may: [], npm: [] },
   'core/paths':             { kind: 'pure',   may: ['base'], npm: [] },
-  'core/services':          { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
+  'core/services':          { kind: 'pure',   may: ['base', 'core/paths', 'core/secrets'], npm: [] },
   'core/locks':             { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/catalog':           { kind: 'pure',   may: ['base', 'core/services'], npm: [] },
   'core/health':            { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },

@@ -49,7 +49,7 @@ export const maskSecretsInMessage = (text: string): string =>
   replaceSpans(text, mergeSpans(findSecretPatterns(text)), () => secretMask);
 
 /** A colon before plain words continues a sentence, as in `invalid token: it has expired`. */
-const sentenceColon = /(?<=\w):(?= [A-Za-z]+ [A-Za-z])/g;
+const sentenceColon = /(?<=\w):(?= [A-Za-z][a-z]* [A-Za-z])/g;
 
 /** Also masks the values of secret fields, for a text that another program wrote, such as a check's output. */
 export const maskSecretsInReason = (text: string): string =>

@@ -124,6 +124,7 @@ test('marks a secret that has moved to another field', () => {
 test.each([
   'login failed password=«hunter3»',
   'login failed: password: «hunter3»',
+  'password: «SECret was rejected»',
   'invalid token: it has expired; DB_PASSWORD="«two words»" was sent',
   'status 401: {"apiKey":"«hunter3»","user":"app"}',
   'GET /health?token=«hunter3»&full=1 timed out',
