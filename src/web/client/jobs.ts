@@ -1,4 +1,6 @@
+import type { WalkedFile } from '../../client/index.ts';
 import { formatShards } from '../../core/locks/index.ts';
+import { walkPastDamage } from '../../operations/files/damaged.ts';
 import {
   type JobReport,
   jobMarkerGlobs,
@@ -29,13 +31,12 @@ export function openJobs({ client }: ReportSource): ReportReader {
   let list: { readonly jobs: readonly JobReport[]; readonly atMs: number } | null = null;
 
   async function read(globs: readonly string[]): Promise<JobReport[]> {
-    const walks = globs.map((glob) => client.walk(glob).toArray().catch(ignoreDenial));
-    const markers = (await Promise.all(walks)).flatMap((files) => files ?? []);
-    return readJobs(
-      client,
-      markers.filter(({ path }) => toJobPath(path) !== null),
-      Date.now(),
-    );
+    const markers: WalkedFile[] = [];
+    const visit = (file: WalkedFile): void => {
+      if (toJobPath(file.path) !== null) markers.push(file);
+    };
+    await Promise.all(globs.map((glob) => walkPastDamage(client, glob, visit).catch(ignoreDenial)));
+    return readJobs(client, markers, Date.now());
   }
 
   return async (query) => {

@@ -77,6 +77,15 @@ test('a damaged value hides no lock', async () => {
   );
 });
 
+test('a damaged value hides no job', async () => {
+  const { at, node } = await serveAllPorts();
+  for (const path of ['app/.env', 'migrations/42/.once'])
+    await sendRequest(at('main'), `PUT /v1/tree/${path}`, { body: 'damaged' });
+  evictValues(node);
+  const { page } = await fetchReport(`127.0.0.1:${at('web').port}`, { name: 'jobs' });
+  expect(page.rows).toMatchObject([{ path: '/migrations/42', state: 'damaged' }]);
+});
+
 test('a page shows evicted values in lists and files', async () => {
   const page = (await serveEvicted()).open('/$live');
   await page.outcome();
