@@ -364,6 +364,7 @@ export class Namespace {
    * Reads the file at `path`, writes the body that `updater` returns, and starts again if another
    * client wrote in between. Returns the new file. If `updater` returns `null`, the file is deleted.
    * The file keeps its expiry or lease unless you pass a lease, and an unchanged file is not written.
+   * A file that this call creates does not expire, even if an earlier file at `path` did.
    *
    * `updater` may run several times, so it should have no side effects. `timeoutMs` applies to each
    * request.
