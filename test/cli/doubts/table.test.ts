@@ -32,16 +32,11 @@ const testedElsewhere = {
   'new-epoch': 'test/server/daemon/new-epoch.test.ts',
   'other-writes': 'test/server/daemon/backup/images.test.ts',
   'original-running': 'test/server/daemon/backup/images.test.ts',
+  'old-replicas': 'test/released/upgrade.test.ts',
 };
-/** It arises only while an upgrade waits, and every supported release has the newest behaviour version. */
-const unreachable = ['old-replicas'];
 
 test('every doubt has a test', () => {
-  const tested = [
-    ...cases.map(({ doubt }) => doubt),
-    ...Object.keys(testedElsewhere),
-    ...unreachable,
-  ];
+  const tested = [...cases.map(({ doubt }) => doubt), ...Object.keys(testedElsewhere)];
   expect(Object.keys(doubts).filter((name) => !tested.includes(name))).toEqual([]);
   expect(Object.values(testedElsewhere).filter((file) => !existsSync(file))).toEqual([]);
 });
