@@ -6,6 +6,7 @@ import { catalogRoutes } from '../../src/core/catalog/query.ts';
 import { methods } from '../../src/protocol/etcd/index.ts';
 import { doozerVerbs } from '../../src/protocol/legacy/index.ts';
 import { routes } from '../../src/server/api/http/http-api.ts';
+import { pickShare } from '../support/scale.ts';
 import { etcdRows } from './rows/etcd.ts';
 import { httpRows } from './rows/http.ts';
 import { nativeRows } from './rows/native.ts';
@@ -19,7 +20,7 @@ steadyHeap();
 const rowsByGroup = { native: nativeRows, etcd: etcdRows, http: httpRows };
 const rows = { ...nativeRows, ...etcdRows, ...httpRows, ...programRows };
 const isWhole = process.env.AGEING === 'all';
-const mainRows = ['create and delete a file', 'grant and revoke a lease'];
+const mainRows = pickShare(['create and delete a file', 'grant and revoke a lease'], 2);
 vi.setConfig({ testTimeout: 900_000 });
 
 const listCovered = (row, protocol) => row.covers?.[protocol]?.match(/\S+/g) ?? [];

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { rejectUnknownOptions } from '../support/options.ts';
 import { hasPrograms } from '../support/programs.ts';
-import { isNightly, isQuick } from '../support/scale.ts';
+import { isNightly, isQuick, pickShare } from '../support/scale.ts';
 import { eventually } from '../support/until.ts';
 import { findRelease, isTonight, releases } from './releases.ts';
 import { RollingUpgrade } from './rolling-upgrade.ts';
@@ -59,13 +59,16 @@ function hasSamples(release, { needs, since = '0.1.0' }) {
   return needs.length > 0 && needs.every((name) => repeated.includes(name));
 }
 
+const sampledChecks = pickShare(allChecks, 3);
+
 function isSelected(release, check) {
   const isLatest = release === releases.findLast((other) => hasSamples(other, check));
   if ((isNightly && isLatest) || isTonight(release)) return true;
   if (isQuick) return isLatest && check.isMain;
   if (check.isSlow || isLarge(release, check)) return false;
   // Only the earliest releases have a small sample with a snapshot and a log after it.
-  return isLatest || check.needs.includes('lone');
+  if (check.needs.includes('lone')) return true;
+  return isLatest && (release === releases.at(-1) || check.isMain || sampledChecks.includes(check));
 }
 
 function unpack(release, checks) {

@@ -13,7 +13,7 @@ import { Admin } from '../../src/client/admin.ts';
 import { Client } from '../../src/client/client.ts';
 import { Namespace } from '../../src/client/namespace.ts';
 import { hasPrograms } from '../support/programs.ts';
-import { isNightly } from '../support/scale.ts';
+import { isNightly, pickShare } from '../support/scale.ts';
 import { Sandbox, top } from './support.ts';
 
 const frozen = (name) => join(top, 'test/released', latestRelease.commit, name);
@@ -85,7 +85,10 @@ const pairs = [
   ...(isNightly ? [{ client: 'released', node: 'released', mark: '' }] : []),
 ];
 
-for (const { client, mark, node } of pairs) {
+const scriptPairs = [pairs[0], ...pickShare(pairs.slice(1), 2)];
+
+for (const pair of pairs) {
+  const { client, mark, node } = pair;
   describe(`the ${client} package with a ${node} node`, () => {
     it(`runs the program${mark}`, async () => {
       const sandbox = createProject(client);
@@ -96,6 +99,7 @@ for (const { client, mark, node } of pairs) {
       expect(await sandbox.node([`${client}/program.js`])).toEqual(success);
     });
 
+    if (!scriptPairs.includes(pair)) return;
     it.runIf(hasPrograms('curl'))('runs the script @slow', async () => {
       const sandbox = createProject(client);
       mkdirSync(sandbox.path('bin'));

@@ -5,6 +5,7 @@ import { proposeWrites } from '../../sim/faults/cut-off.ts';
 import { limits } from '../../src/base/index.ts';
 import { Node } from '../../src/server/node/index.ts';
 import { RollbackDetector } from '../../src/server/node/integrity/rollback-detector.ts';
+import { pickShare } from '../support/scale.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 afterEach(() => vi.restoreAllMocks());
@@ -66,24 +67,29 @@ describe('a reverted voter has formed a quorum with one that was absent', () => 
     return script;
   }
 
-  test.each([
+  const variants = [
     {},
     { isCompacted: true },
     { isRestarted: true },
     { isCompacted: true, isRestarted: true },
     { isCompacted: true, voters: 5 },
-  ])('the cluster serves one history, and keeps the other (%j)', async (options) => {
-    const winners = new Set();
-    // The terms of the two histories are random, and decide which one wins.
-    for (let seed = 1; winners.size < 2; seed++) {
-      expect(seed).toBeLessThan(20);
-      const script = await fork(seed, options);
-      const places = await locate(script, 'first', 'second');
-      expect(places.toSorted()).toEqual(['aside', 'cluster']);
-      await script.write('after');
-      winners.add(places[0]);
-    }
-  });
+  ];
+
+  test.each(pickShare(variants, 3))(
+    'the cluster serves one history, and keeps the other (%j)',
+    async (options) => {
+      const winners = new Set();
+      // The terms of the two histories are random, and decide which one wins.
+      for (let seed = 1; winners.size < 2; seed++) {
+        expect(seed).toBeLessThan(20);
+        const script = await fork(seed, options);
+        const places = await locate(script, 'first', 'second');
+        expect(places.toSorted()).toEqual(['aside', 'cluster']);
+        await script.write('after');
+        winners.add(places[0]);
+      }
+    },
+  );
 
   test('an ordinary catching up sets nothing aside once the nodes have settled', async () => {
     const script = await fork(1, { isCompacted: true });

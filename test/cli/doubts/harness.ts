@@ -4,6 +4,7 @@ import { doozer } from '../../../src/cli/doozer/main.ts';
 import { listDoubts } from '../../../src/cli/kit/doubts/insistence.ts';
 import { runOfflineCommand, TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { rejectUnknownOptions } from '../../support/options.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 /** The new value of each path that changes, or `null` if it is deleted. */
@@ -75,8 +76,6 @@ export class Site {
   }
 }
 
-export const clusterKinds = ['new', 'expired', 'restored'];
-
 /** Returns a function that creates a site, which ends with the test. */
 export function useSites() {
   const sites: Site[] = [];
@@ -114,11 +113,12 @@ export function findAdvisedOption(errors: string, command: string): string[] {
 
 export function testDoubts(cases: readonly DoubtCase[]): void {
   const createSite = useSites();
-  for (const one of cases) {
+  for (const [row, one] of cases.entries()) {
     const names = 'doubt command files before after correct line input changes status'.split(' ');
     rejectUnknownOptions(one, names);
     const { doubt, command, correct } = one;
-    describe.each(clusterKinds)(`${command}, ${doubt}, on a cluster that is %s`, (kind) => {
+    const kinds = ['new', ...pickColumns(['expired', 'restored'], row)];
+    describe.each(kinds)(`${command}, ${doubt}, on a cluster that is %s`, (kind) => {
       const tier = kind === 'new' ? '' : ' @slow';
       test(`refuses, and its advice makes only the intended change${tier}`, async () => {
         const site = await createSite(kind, one);

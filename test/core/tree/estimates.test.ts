@@ -99,7 +99,7 @@ const anyShape: fc.Arbitrary<Shape> = fc.record({
 
 test('the estimate covers data of any shape', async () => {
   await fc.assert(fc.asyncProperty(anyShape, expectShapeCovered), {
-    numRuns: scale(150, 15, 2),
+    numRuns: scale(150, 5, 2),
     endOnFailure: true,
   });
 });

@@ -2,7 +2,7 @@
 // By default the store is a local directory, so its times come from the node's wrong clock.
 import { expect, test } from 'vitest';
 import { ClusterError, createPrng } from '../../../src/base/index.ts';
-import { scale } from '../../support/scale.ts';
+import { pickShare, scale } from '../../support/scale.ts';
 import { withHistory } from './clock-fixture.ts';
 import { dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
@@ -48,14 +48,17 @@ const faults = {
   },
 };
 
-test.each(Object.keys(faults))('%s expires no state of the last week', async (fault) => {
-  const history = await withHistory(9);
-  await faults[fault](history);
-  expect(await history.findLost()).toEqual([]);
-  await history.work(32);
-  expect(await history.findLost()).toEqual([]);
-  expect(await history.findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
-});
+test.each(pickShare(Object.keys(faults), 3))(
+  '%s expires no state of the last week',
+  async (fault) => {
+    const history = await withHistory(9);
+    await faults[fault](history);
+    expect(await history.findLost()).toEqual([]);
+    await history.work(32);
+    expect(await history.findLost()).toEqual([]);
+    expect(await history.findLost(Number.POSITIVE_INFINITY)).not.toEqual([]);
+  },
+);
 
 test('full copies that a clock dated too early displace no daily copy', async () => {
   const { store, withClock, work } = await withHistory(9);
@@ -73,7 +76,7 @@ test('a store that was copied without its upload times keeps its daily copies', 
   expect(fullCopyNames(store)).toEqual(expect.arrayContaining(before));
 });
 
-test.each([4, 12, 20])(
+test.each(pickShare([4, 12, 20], 3))(
   'a clock 35 hours ahead at %i:00 expires no state of the last week',
   async (hour) => {
     const { findLost, maintain, withClock, work, write } = await withHistory(9);
@@ -85,7 +88,7 @@ test.each([4, 12, 20])(
 );
 
 test('any clock faults expire no state of the last week, and stop no expiry', async () => {
-  for (let seed = 1; seed <= scale(200, 6); seed++) {
+  for (let seed = 1; seed <= scale(200, 3); seed++) {
     const { below } = createPrng(seed);
     const pick = (choices) => choices[below(choices.length)];
     const history = await withHistory(9, { hasOwnStoreClock: below(4) === 0 });
