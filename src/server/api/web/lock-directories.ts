@@ -5,6 +5,9 @@ import { locateEntry, locksDirectory } from '../../../core/locks/index.ts';
 import { isBelow, rootPath } from '../../../core/paths/index.ts';
 import type { Scan, TreeState, View } from '../../../core/tree/index.ts';
 
+/** Any hexadecimal name may be the id of an etcd lease. The page checks it. */
+const entryName = /\/(?:\d{16}|([0-9a-f]+)=)$/;
+
 /** Returns a few directories that contain all locks that are readable in `view`, apart from those in /lock. */
 export function* scanLockDirectories(
   { leases }: Pick<TreeState, 'leases'>,
@@ -21,16 +24,16 @@ export function* scanLockDirectories(
     yield 1;
     for (const [path] of (key === null ? undefined : leases.get(key))?.files.entries() ?? []) {
       yield 1;
-      const file = isBelow(path, locksDirectory) ? undefined : view.files.get(path);
+      const name = entryName.exec(path);
+      if (name === null || isBelow(path, locksDirectory)) continue;
+      const file = view.files.get(path);
       if (file === undefined) continue;
-      // Any hexadecimal name may be the id of an etcd lease. The page checks it.
-      const etcdLeaseId = /\/([0-9a-f]+)=$/.exec(path)?.[1] ?? null;
       const entry = locateEntry({
         path,
         created: file.created,
         changed: file.changed,
         isLeased: true,
-        etcdLeaseId,
+        etcdLeaseId: name[1] ?? null,
       });
       if (entry?.hasOwner) directories.add(shorten(entry.lock));
       while (directories.size > limits.webLockDirectoriesMax) {

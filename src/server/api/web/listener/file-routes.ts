@@ -42,9 +42,8 @@ function* readLockDirectories({ node, listLeases }: RouteRequest): Scan<ScanResu
   return toJson(() => directories);
 }
 
-const workingBytes = 16 * 1024;
-
 export const fileRoutes: ReadonlyMap<string, JsonRoute> = new Map([
-  ['/$file', { scan: readFile, workingBytes }],
-  ['/$lock-directories', { scan: readLockDirectories, workingBytes }],
+  ['/$file', { scan: readFile, workingBytes: 16 * 1024 }],
+  // The reservation lets only a few of these long scans run at once, so that the first ones finish.
+  ['/$lock-directories', { scan: readLockDirectories, workingBytes: limits.batchBytesMax }],
 ]);
