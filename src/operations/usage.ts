@@ -19,12 +19,17 @@ export type Usage = Pick<Health, 'disk' | 'memory'> & {
   readonly quotas: readonly QuotaEntry[];
 };
 
+/** A directory can have a quota before it has a file. */
+export const readQuotasAround = async ({ admin }: Client, path: Path): Promise<QuotaEntry[]> =>
+  listQuotasAround(await admin.quotas(), path);
+
 /** Returns what uses the quota at and below `path`, or `null` if there is nothing. */
 export async function readUsage(
-  { admin }: Client,
+  client: Client,
   path: Path,
   { depth = 1, isByMemory: isForced = false } = {},
 ): Promise<Usage | null> {
+  const { admin } = client;
   const found = await admin.usage(path, depth);
   if (found.length === 0) return null;
   const { disk, memory } = await admin.health();
@@ -35,7 +40,7 @@ export async function readUsage(
   }));
   const rank = (row: UsageRow): number => (isByMemory ? row.memoryBytes : row.bytes);
   const rows = all.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
-  const quotas = listQuotasAround(await admin.quotas(), path);
+  const quotas = await readQuotasAround(client, path);
   return {
     total: must(all[0], 'the path itself comes first'),
     rows,

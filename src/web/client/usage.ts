@@ -1,6 +1,6 @@
 import { limits } from '../../base/index.ts';
 import { type Path, PathFilter, parsePath, rootPath } from '../../core/paths/index.ts';
-import { readUsage, type UsageRow } from '../../operations/usage.ts';
+import { readQuotasAround, readUsage, type Usage, type UsageRow } from '../../operations/usage.ts';
 import { Pager, toSortKey } from './pager.ts';
 import {
   cacheByRevision,
@@ -12,10 +12,9 @@ import {
 /** Returns the reader of the entries of `directory`, by their use of the quota. */
 export function openUsage({ client, isRestricted }: ReportSource, directory: string): ReportReader {
   const path = parsePath(directory);
-  const read = cacheByRevision(
-    client,
-    async () => path && ((await readUsage(client, path).catch(ignoreDenial)) ?? null),
-  );
+  const readAt = async (at: Path): Promise<Partial<Usage>> =>
+    (await readUsage(client, at)) ?? { quotas: await readQuotasAround(client, at) };
+  const read = cacheByRevision(client, async () => path && readAt(path).catch(ignoreDenial));
   return async (query) => {
     const usage = await read();
     const none = {
