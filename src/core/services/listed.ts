@@ -1,17 +1,10 @@
 import { truncateForMessage, utf8 } from '../../base/index.ts';
-import { maskSecretsInReason } from '../secrets/index.ts';
-import { formatInstance, type Instance, type InstanceState, parseInstance } from './instance.ts';
+import { formatInstance, type InstanceState, parseInstance } from './instance.ts';
 import type { ListedInstance } from './table.ts';
-
-/** Any program can write the file, and a check may quote a URL or a response. */
-const maskReason = (instance: Instance): Instance => ({
-  ...instance,
-  reason: maskSecretsInReason(instance.reason),
-});
 
 /**
  * Converts a listed instance to JSON. `instance` has the same form as its file, without default
- * values and without the secrets in its reason.
+ * values.
  */
 export const listedToJson = ({
   id,
@@ -23,8 +16,7 @@ export const listedToJson = ({
   weightError,
 }: ListedInstance) => ({
   id,
-  instance:
-    instance === null ? null : (JSON.parse(formatInstance(maskReason(instance))) as unknown),
+  instance: instance === null ? null : (JSON.parse(formatInstance(instance)) as unknown),
   weight,
   ...(weightError !== undefined && { weightError }),
   sinceMs,

@@ -46,3 +46,10 @@ export const findExcludedAddresses = (instances: readonly ListedInstance[]): Set
 /** Returns why an instance is in its state. A check may quote a URL or a response, so secrets are masked. */
 export const describeInstance = (listed: ListedInstance, excluded: ReadonlySet<string>): string =>
   maskSecretsInReason(explainInstance(listed, excluded));
+
+/** Masks the secrets in the stored reason, which any program can write. */
+export function maskReason(listed: ListedInstance): ListedInstance {
+  const { instance } = listed;
+  if (!instance?.reason) return listed;
+  return { ...listed, instance: { ...instance, reason: maskSecretsInReason(instance.reason) } };
+}

@@ -12,6 +12,7 @@ import {
 import {
   describeInstance,
   findExcludedAddresses,
+  maskReason,
   readServices,
   type Services,
 } from '../../../operations/services/services.ts';
@@ -191,7 +192,7 @@ async function printJson(
   instances: readonly ListedInstance[],
 ): Promise<void> {
   const lines = instances.map((each) => {
-    const { instance, ...rest } = listedToJson(each);
+    const { instance, ...rest } = listedToJson(maskReason(each));
     const { id, ...more } = rest;
     return jsonLine({
       service,
