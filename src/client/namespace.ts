@@ -1,4 +1,3 @@
-import { noLease } from '../base/index.ts';
 import type { NativeFile } from '../protocol/native/index.ts';
 import {
   checkFunction,
@@ -67,8 +66,6 @@ import {
   toLiveLeaseId,
 } from './leases/lease.ts';
 import type { ClientLeases } from './leases/leases.ts';
-import type { ExpiringWrite } from './leases/ttl-fallback.ts';
-import { orWithLease, rethrowWithUpgradeAdvice, setWithLease } from './leases/ttl-fallback.ts';
 import { AwaitingFrame } from './locks/awaiting-frame.ts';
 import { detectDeadlock } from './locks/deadlock.ts';
 import {
@@ -307,12 +304,10 @@ export class Namespace {
       terms as SetOptions,
       more as LeaseOptions,
     ]);
-    if (ttlMs !== null)
-      return this.#setWithTtl({ action, path, bytes, guard, ifRevision, ttlMs }, options);
     if (ifRevision !== null) {
       const { lease, ...bounds } = options;
-      const operation = put(path, bytes, lease === undefined ? {} : { lease });
-      return writeIfRevision(this, action, ifRevision, operation, bounds);
+      const life = { ...(lease !== undefined && { lease }), ...(ttlMs !== null && { ttlMs }) };
+      return writeIfRevision(this, action, ifRevision, put(path, bytes, life), bounds);
     }
     const sizeBytes = estimateWriteSize(action, path, bytes);
     const lease = toLiveLeaseId(action, options.lease);
@@ -322,30 +317,9 @@ export class Namespace {
       body: bytes,
       rev: guard,
       lease,
+      ...(ttlMs !== null && { ttlMs }),
     } as const;
     return (await this.#sendWrite(action, request, options, { sizeBytes })).revision;
-  }
-
-  #setWithTtl(write: Omit<ExpiringWrite, 'absolute'>, options: CallOptions): Promise<number> {
-    const { action, bytes: body, guard, ifRevision, path, ttlMs } = write;
-    const sizeBytes = estimateWriteSize(action, path, body);
-    const absolute = this.#prefix.prepend(path);
-    const send = async (): Promise<number> => {
-      if (ifRevision !== null)
-        return writeIfRevision(this, action, ifRevision, put(path, body, { ttlMs }), options);
-      const request = {
-        kind: 'set',
-        path: absolute,
-        body,
-        rev: guard,
-        lease: noLease,
-        ttlMs,
-      } as const;
-      return (await this.#sendWrite(action, request, options, { sizeBytes })).revision;
-    };
-    return orWithLease(this.#requests, write, send, () =>
-      setWithLease(this, this.#components, { ...write, absolute }, options),
-    );
   }
 
   /**
@@ -478,13 +452,9 @@ export class Namespace {
       lease,
       ...(ttlMs !== null && { ttlMs }),
     } as const;
-    try {
-      const reply = await this.#sendWrite(action, request, captured, { sizeBytes });
-      const { path, revision } = this.#prefix.strip(reply);
-      return { path, revision };
-    } catch (error) {
-      return rethrowWithUpgradeAdvice(action, error);
-    }
+    const reply = await this.#sendWrite(action, request, captured, { sizeBytes });
+    const { path, revision } = this.#prefix.strip(reply);
+    return { path, revision };
   }
 
   /**
@@ -554,12 +524,8 @@ export class Namespace {
     const action = 'Cannot run the transaction';
     const { callOptions, branches, sizeBytes } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...this.#prefix.prependToTransaction(branches) } as const;
-    try {
-      const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
-      return toDecision(action, branches, reply) as Decision<T, F>;
-    } catch (error) {
-      return rethrowWithUpgradeAdvice(action, error);
-    }
+    const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
+    return toDecision(action, branches, reply) as Decision<T, F>;
   }
 
   /**

@@ -49,6 +49,4 @@ it('shares a job with the latest release, until its count is converted', async (
   await stopLast();
   await expectOwners(['c', 'onpc', 'onpc']);
   await stopConverted();
-  for (const count of [2, 3])
-    await expect(released.share('/job', count, () => {})).rejects.toThrow('release 0.11 or later');
 });

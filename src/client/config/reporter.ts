@@ -10,7 +10,6 @@ import type {
 } from '../../protocol/native/index.ts';
 import type { CallDeps } from '../transport/call.ts';
 import type { Connection, PendingRequest } from '../transport/connection.ts';
-import { warn } from '../warnings.ts';
 
 type Reported = {
   /** The path or glob in the whole tree. */
@@ -96,7 +95,6 @@ export class ConfigReporter implements PendingRequest {
     if (reply.kind === 'configProbe') void this.#respond(reply);
     else if (reply.kind === 'configNotice') this.#onNotice(reply.isStale);
     else {
-      if (reply.kind === 'error' && reply.code === 'ERR_BAD_ARGUMENT') this.#onUnsupported();
       this.#request = null;
       this.#schedule(() => this.start());
       return 'done';
@@ -111,14 +109,6 @@ export class ConfigReporter implements PendingRequest {
 
   onRefused(): void {
     if (!this.#deps.connections.isClosed) this.#schedule(() => this.start());
-  }
-
-  /** A node of 0.10.0 registers no glob. It then offers no change, and gives no notice when it is cut off. */
-  #onUnsupported(): void {
-    this.#isNodeStale = true;
-    warn(
-      `The connected node is too old for configs, so this program checks no change of ${this.#reported.path}, and isCurrent is false; upgrade the nodes`,
-    );
   }
 
   /** A client that only watches would stay for ever on a node that is cut off from the others. */

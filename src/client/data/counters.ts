@@ -1,11 +1,17 @@
 // Implements the counts of a `Namespace` that have a time to live.
+import { truncateForMessage } from '../../base/index.ts';
 import type { ClientComponents } from '../components.ts';
-import { countInWindowWithLease, countWithLease, orWithLease } from '../leases/ttl-fallback.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, Counted, CountedInWindow } from '../types.ts';
-import { warnOfUnrepairedCounter } from './permanent-counters.ts';
+import { warn } from '../warnings.ts';
+import type { OperationOf } from './transaction.ts';
 
-type ExpiringCount = Parameters<typeof countWithLease>[1];
+type ExpiringCount = {
+  readonly action: string;
+  /** Its path is in the whole tree. */
+  readonly request: OperationOf<'count'>;
+  readonly ttlMs: number;
+};
 
 /** Each client warns once, because the paths of counters come from data. */
 const warnedClients = new WeakSet<Requests>();
@@ -21,36 +27,26 @@ function sendCount(
   return sendFenced?.(action, withTtl, options) ?? requests.send(action, withTtl, options);
 }
 
-export function countWithTtl(
+export async function countWithTtl(
   components: ClientComponents,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<Counted> {
   const { requests } = components;
-  const count = async (): Promise<Counted> => {
-    const counted = await sendCount(components, given, false, options);
-    if (counted.leftMs !== undefined || warnedClients.has(requests)) return counted;
-    warnedClients.add(requests);
-    warnOfUnrepairedCounter(given.request.path);
-    return counted;
-  };
-  return orWithLease(requests, given, count, () => countWithLease(components, given, options));
+  const counted = await sendCount(components, given, false, options);
+  if (counted.leftMs !== undefined || warnedClients.has(requests)) return counted;
+  warnedClients.add(requests);
+  warn(
+    `The counter "${truncateForMessage(given.request.path)}" does not expire, because it was written without a ttl, and "count" applies its ttl only to a new counter; use "countInWindow", which repairs that`,
+  );
+  return counted;
 }
 
-export function countInWindow(
+export async function countInWindow(
   components: ClientComponents,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<CountedInWindow> {
-  const count = async (): Promise<CountedInWindow> => {
-    const {
-      leftMs = given.ttlMs,
-      revision,
-      value,
-    } = await sendCount(components, given, true, options);
-    return { value, revision, leftMs };
-  };
-  return orWithLease(components.requests, given, count, () =>
-    countInWindowWithLease(components, given, options),
-  );
+  const { leftMs, revision, value } = await sendCount(components, given, true, options);
+  return { value, revision, leftMs: leftMs ?? given.ttlMs };
 }

@@ -1,5 +1,5 @@
 // Records the division for which a job's checkpoints were written, and converts them when it changes.
-import { ClusterError, limits, parseRecord, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, parseRecord, truncateForMessage } from '../../base/index.ts';
 import {
   type Division,
   isShardName,
@@ -13,13 +13,7 @@ import { type Compare, put, when } from '../data/transaction.ts';
 import { acquireLock } from '../locks/lock.ts';
 import type { QueueClient, QueueEntry } from '../locks/queue.ts';
 import { childPath } from '../locks/queue-search.ts';
-import {
-  toCheckpointsDirectory,
-  toFailuresDirectory,
-  toPlanPath,
-  toSharePath,
-  toWorkersDirectory,
-} from './paths.ts';
+import { toCheckpointsDirectory, toFailuresDirectory, toPlanPath, toSharePath } from './paths.ts';
 import type { Job } from './types.ts';
 import type { JobView } from './view.ts';
 
@@ -58,7 +52,7 @@ async function readLayout(job: Job, signal: AbortSignal): Promise<StoredLayout> 
   const layoutPath = childPath(job.path, layoutFileName);
   const { file } = await job.client.read(layoutPath, { signal });
   if (file === null) {
-    // Release 0.10 recorded the count only in the plan.
+    // A job that only releases up to 0.10.0 have run has its count only in the plan.
     const plan = (await job.client.read(toPlanPath(job), { signal })).file?.text() ?? '';
     const division = toDivision(parseRecord(plan) ?? {}) ?? job.worker;
     return { ...division, generation: 0, revision: 0 };
@@ -146,15 +140,8 @@ async function commit(
   generation: number,
   guards: readonly Compare[],
 ): Promise<void> {
-  const { client, each, path, worker } = job;
+  const { client, path, worker } = job;
   const layoutPath = childPath(path, layoutFileName);
   const ifTrue = [put(layoutPath, JSON.stringify({ ...toDivision(worker), generation }))];
-  if (generation > 0 || each !== null) {
-    // A worker of release 0.10 would use the wrong checkpoints. It refuses to join a worker with another count.
-    const count = limits.shardsMax - (worker.count === limits.shardsMax - 3 ? 5 : 3);
-    const name = 'of release 0.11 or later, which this job needs,';
-    const barrier = { name, count, restartMs: 0, isLeaving: true, isBarrier: true };
-    ifTrue.push(put(`${toWorkersDirectory(job)}/${'0'.repeat(16)}`, JSON.stringify(barrier)));
-  }
   await client.transact({ compares: [...guards, when.changed(layoutPath, '=', revision)], ifTrue });
 }

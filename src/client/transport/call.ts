@@ -58,8 +58,6 @@ export type CallPlan<Kind extends RequestKind> = {
    * default depends on its kind.
    */
   readonly isPatient?: boolean;
-  /** A local read that accompanies another request. Its response must not hide that request's timeouts. */
-  readonly isIncidental?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Fails during an `Outage` instead of waiting for the timeout, unless it may have taken effect. */
   readonly failsInOutage?: boolean;
@@ -136,7 +134,6 @@ type CallStage = 'numbering' | 'waiting' | 'sent' | 'pausing' | 'settled';
  */
 export class Call<Kind extends RequestKind> implements PendingRequest, NumberWaiter {
   readonly expectsPromptReply: boolean;
-  readonly isIncidental: boolean;
   readonly sizeBytes: number;
   readonly #deps: CallDeps;
   readonly #plan: CallPlan<Kind>;
@@ -168,7 +165,6 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#plan = plan;
     this.#retryRule = plan.retryRule ?? requestRules[plan.request.kind].retryRule;
     this.expectsPromptReply = !(plan.isPatient || requestRules[plan.request.kind].isPatient);
-    this.isIncidental = plan.isIncidental ?? false;
     this.sizeBytes = plan.sizeBytes ?? 0;
     this.#promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;

@@ -24,8 +24,6 @@ export type PendingRequest = {
   readonly expectsPromptReply: boolean;
   /** Sends the request even when the connection is full, ahead of queued requests. */
   readonly isUrgent?: boolean;
-  /** See `CallPlan.isIncidental`. */
-  readonly isIncidental?: boolean;
   /** The approximate encoded size in bytes. */
   readonly sizeBytes: number;
   /** Builds the request to send over `connection` with `tag`. Called once for each attempt. */
@@ -239,8 +237,7 @@ export class Connection {
   #onReply(reply: NativeReply): void {
     // A reply without a pending request is a pong, or the response to an abandoned request.
     const pending = this.#inFlight.get(reply.tag);
-    if (reply.kind !== 'error' && reply.tag !== pingTag && !pending?.isIncidental)
-      this.#hasRecentTimeout = false;
+    if (reply.kind !== 'error' && reply.tag !== pingTag) this.#hasRecentTimeout = false;
     if (isShutdownNotice(reply)) {
       return this.close(connectionLost(this.address, reply.detail), 'no');
     }

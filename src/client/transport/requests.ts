@@ -27,7 +27,7 @@ import {
 
 type CallOverrides<Kind extends RequestKind> = Pick<
   CallPlan<Kind>,
-  'freshness' | 'isIncidental' | 'isPatient' | 'onOutcomeUnknown' | 'retryRule' | 'sizeBytes'
+  'freshness' | 'isPatient' | 'onOutcomeUnknown' | 'retryRule' | 'sizeBytes'
 > & {
   /** Replaces the client's default timeout, but not the caller's `timeoutMs`. */
   readonly defaultTimeoutMs?: number;

@@ -60,7 +60,10 @@ export function toDivision({ count, each }: Record<string, unknown>): Division |
   return typeof each === 'string' ? { count, each } : { count };
 }
 
-/** Returns `null` for a file that no worker has written. */
+/**
+ * Returns `null` for a file that is no worker's entry. That includes the permanent barrier that
+ * release 0.11.0 stored among the workers of a job.
+ */
 export function parseShareWorker(body: string): ShareWorker | null {
   const record = parseRecord(body) ?? {};
   const { isBarrier, isLeaving, name, refused, restartMs } = record;

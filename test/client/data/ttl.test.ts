@@ -14,7 +14,7 @@ async function connect() {
   return { world, node: world.nodes[0], client, revision, guard };
 }
 
-it.each([
+const writes = [
   ['set', (c) => c.set('/new', '', { ttl: '7d' })],
   ['a namespace', (c) => c.namespace('/new').setJson('/a', 1, { ttlMs: weekMs })],
   ['ifAbsent', (c) => c.set('/new', '', { ttl: '7d', ifAbsent: true })],
@@ -36,7 +36,9 @@ it.each([
     (c) =>
       c.transact({ compares: [when.absent('/old')], ifFalse: [count('/old', 1, { ttl: '7d' })] }),
   ],
-])('%s takes one request and no lease', async (_, write) => {
+];
+
+it.each(writes)('%s takes one request and no lease', async (_, write) => {
   const { client, node, world, ...terms } = await connect();
   const before = world.cluster.state;
   node.requests.length = 0;
@@ -50,6 +52,20 @@ it.each([
   const files = await client.walk('/**').toArray();
   expect(files.flatMap(({ leftMs }) => leftMs ?? [])).toEqual([weekMs]);
 });
+
+it.each(writes)(
+  '%s stores nothing if the cluster has not finished its upgrade',
+  async (_, write) => {
+    const { client, world, ...terms } = await connect();
+    const before = { ...world.cluster.state, behaviourVersion: 8 };
+    world.cluster.state = before;
+    await expect(write(client, terms)).rejects.toMatchObject({
+      code: 'ERR_UNKNOWN_VERB',
+      effect: 'none',
+    });
+    expect(world.cluster.state.appliedIndex).toBe(before.appliedIndex);
+  },
+);
 
 it('reports the time that is left, which update keeps and a plain set removes', async () => {
   const { client, world } = await connect();
@@ -100,6 +116,14 @@ it('warns once that count leaves a permanent counter so', async () => {
   expect(warnings).toEqual([expect.stringMatching(/"\/old" does not expire.*countInWindow/)]);
   expect((await client.get('/old')).lease).toBe(0);
 });
+
+it.each([undefined, {}, { ttl: '1m', guard: 0 }])(
+  'rejects a window with the options %j',
+  async (options) => {
+    const { client } = await connect();
+    await expect(client.countInWindow('/n', 1, options)).rejects.toThrow(TypeError);
+  },
+);
 
 it('says that an expiry cannot be renewed or revoked', async () => {
   const { client } = await connect();
