@@ -21,6 +21,7 @@ const offlineCalls = [
     'RejectedConfigError',
     'errorCodes',
     'parseUri',
+    'findScheduleError',
     'encodeName',
     'decodeName',
     'isTemporary',

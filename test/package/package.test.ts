@@ -122,6 +122,23 @@ describe('the package, installed into an empty project', () => {
     expect(await project.run('copies.mjs')).toEqual(success);
   });
 
+  it('checks a schedule in both formats, and loads the parser only then', async () => {
+    const program = `
+      import assert from 'node:assert/strict';
+      import { createRequire } from 'node:module';
+      import * as doozer from 'doozer';
+      const require = createRequire(import.meta.url);
+      const isLoaded = () => Object.keys(require.cache).some((file) => file.includes('croner'));
+      assert.ok(!isLoaded());
+      for (const { findScheduleError } of [doozer, require('./node_modules/doozer/dist/lib/doozer.cjs')]) {
+        assert.equal(findScheduleError('0 3 * * *', 'Europe/Berlin'), null);
+        assert.match(findScheduleError('0 25 * * *').message, /the hour "25"/);
+      }
+      assert.ok(isLoaded());`;
+    project.write('schedule.mjs', program);
+    expect(await project.run('schedule.mjs')).toEqual(success);
+  });
+
   it("has none of the web view's source maps", () => {
     const names = readdirSync(`${project.folder}/node_modules/doozer/dist/lib/ui`);
     expect(names).toContain('main.js');

@@ -79,10 +79,25 @@ const packageEntries = {
   },
 };
 
+/** Makes `loadCroner` load the bundled copy. It must stay both synchronous and lazy, which no `import` is. */
+export const lazyCroner = {
+  name: 'lazy-croner',
+  setup({ initialOptions, onLoad }) {
+    const load =
+      initialOptions.format === 'cjs'
+        ? "require('croner')"
+        : `process.getBuiltinModule('module').createRequire(import.meta.url)('./${packageFiles.get('croner')}')`;
+    onLoad({ filter: /connect[\\/]load-croner\.ts$/ }, () => ({
+      contents: `let croner; export const loadCroner = () => (croner ??= ${load});`,
+    }));
+  },
+};
+
 /** Makes a bundle of the library load these files, and leaves installed packages external. */
 export const fromPackageFiles = {
   name: 'from-package-files',
   setup({ initialOptions, onLoad, onResolve }) {
+    lazyCroner.setup({ initialOptions, onLoad });
     onResolve({ filter: /^\.\/package-.*\.cjs$/ }, () => ({ external: true }));
     onResolve({ filter: /^import:/ }, ({ path }) => ({ path: path.slice(7), namespace: 'import' }));
     onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {

@@ -4,7 +4,7 @@ import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { top } from '../lib/files.mjs';
-import { packageFiles } from './bundle-packages.mjs';
+import { lazyCroner, packageFiles } from './bundle-packages.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
 const includedPackages = ['commander', 'ws', 'msgpackr', 'pino', 'prom-client'];
@@ -69,7 +69,7 @@ const bundleProgram = (name, define) =>
       js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename);",
     },
     define: { 'import.meta.url': 'moduleUrl', ...define },
-    plugins: [loadOnUse, withoutSideEffects],
+    plugins: [lazyCroner, loadOnUse, withoutSideEffects],
   });
 
 /** Loads Node's modules, and the packages that are not included, when an export is first read. */

@@ -9,7 +9,7 @@ import { isBuiltin } from 'node:module';
 import { basename, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
 import { top } from '../lib/files.mjs';
-import { bundlePackages, fromPackageFiles, packageFiles } from './bundle-packages.mjs';
+import { bundlePackages, fromPackageFiles, lazyCroner, packageFiles } from './bundle-packages.mjs';
 import { bundlePrograms } from './bundle-programs.mjs';
 import { bundleWeb, webComponentsName } from './bundle-web.mjs';
 import { generateDeclarations } from './declarations.ts';
@@ -135,7 +135,7 @@ function bundleClient() {
     define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
     minifySyntax: true,
     inject: [join(top, 'tools', 'build', 'bundle-globals.mjs')],
-    plugins: [builtinsWithoutRequire],
+    plugins: [lazyCroner, builtinsWithoutRequire],
   });
 }
 

@@ -1,7 +1,8 @@
 import type { Calendar } from '../index.ts';
+import { parseCron } from './cron.ts';
 
-/** The machine's clock, and a parser that is loaded on first use. */
+/** The machine's clock, and the parser of cron expressions. */
 export const calendar: Calendar = {
   nowMs: () => Date.now(),
-  parse: async (...args) => (await import('./cron.ts')).parseCron(...args),
+  parse: async (...args) => parseCron(...args),
 };

@@ -166,4 +166,5 @@ export {
   when,
 } from '../index.ts';
 export { connect } from './connect.ts';
+export { findScheduleError } from './cron.ts';
 export type { ConnectOptions } from './options.ts';

@@ -185,6 +185,20 @@ it('makes up for the time that the former expression missed, and for none of the
   expect(runs).toEqual(['n10', 'n80']);
 });
 
+it.each([
+  ['0 3 * * ? *', 'UTC'],
+  ['*/10 * * * * *', 'BST'],
+])('takes over a record of %j in %s, which it would reject', async (expression, timeZone) => {
+  const { originMs } = world;
+  const times = { sinceMs: originMs - dayMs, throughMs: originMs - dayMs, nextMs: null };
+  const open = { openMs: originMs - 7000, attempts: 0, last: null };
+  world.cluster.set('/job/.schedule', JSON.stringify({ expression, timeZone, ...times, ...open }));
+  start('a');
+  await advanceTo(11);
+  expect([runs, warnings]).toEqual([['a-7', 'a10'], []]);
+  expect(readRecord()).toMatchObject({ expression: '*/10 * * * * *', timeZone: 'UTC' });
+});
+
 it('starts again with the next time if its record is damaged', async () => {
   world.cluster.set('/job/.schedule', '{"throughMs":"yesterday"}');
   start('a');

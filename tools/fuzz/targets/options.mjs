@@ -1,4 +1,4 @@
-// Fuzzes the parsers for user input: URIs, addresses, durations, flags and configuration files.
+// Fuzzes the parsers for user input: URIs, addresses, durations, schedules, flags and configuration files.
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
@@ -13,6 +13,7 @@ const { parseConfigFile } = await load('cli/node-settings/config-file');
 const { readCommandLine, toCommanderWords } = await load('cli/kit/arguments/command-line');
 const { toDialect } = await load('cli/kit/arguments/other-tools');
 const { createProgram } = await load('cli/doozer/program');
+const { findScheduleError, parseCron } = await load('client/connect/cron');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
 const { parseIp, formatIp } = await load('core/services/index');
@@ -89,6 +90,20 @@ export const parsers = [
           'an accepted address must form a valid WebSocket URL',
         );
       return results[0] !== null;
+    },
+  },
+  {
+    name: 'cron',
+    generate: textGenerator(
+      ['0 3 * * *', '*/10 0 1-5/2 L,15W JAN-MAR +MON#1', 'cron(0/15 3 ? * 6L *)', '@daily'],
+      [...' *?,-/#+LW0137', 'SUN', 'FEB', '2040'],
+    ),
+    run(text) {
+      if (findScheduleError(text, 'Europe/Berlin') !== null) return false;
+      const afterMs = Date.UTC(2030, 2, 31);
+      const dueMs = parseCron(text, 'Europe/Berlin')(afterMs);
+      ensure(dueMs > afterMs, 'an accepted expression must have a later time');
+      return true;
     },
   },
   {

@@ -55,8 +55,8 @@ export const pages: readonly Page[] = [
     title: 'Locks and jobs',
     guide:
       '[Locks and elections](../../guides/locks.md) and [Background jobs](../../guides/jobs.md)',
-    calls: paths(`withLock lead schedule once share lock tryLock readLock writeLock semaphore
-      resumeLock campaign leader observe`),
+    calls: `${paths('withLock lead schedule')} findScheduleError ${paths('once share lock tryLock')}
+      ${paths('readLock writeLock semaphore resumeLock campaign leader observe')}`,
     types: 'Lock QueueEntryOptions',
   },
   {
