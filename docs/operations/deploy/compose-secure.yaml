@@ -2,7 +2,7 @@
 name: doozer
 
 x-node: &node
-  image: doozer:0.11.0
+  image: doozer:0.12.0
   pull_policy: never
   restart: unless-stopped
   # On SIGTERM, a node transfers leadership and completes accepted requests within 9 seconds.

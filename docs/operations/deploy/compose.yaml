@@ -6,7 +6,7 @@
 name: doozer
 
 x-node: &node
-  image: doozer:0.11.0
+  image: doozer:0.12.0
   pull_policy: never
   restart: unless-stopped
   # On SIGTERM, a node transfers leadership and completes accepted requests within 9 seconds.
@@ -58,7 +58,7 @@ services:
 
   # Not part of "up", so that a missing backup volume is never mistaken for an empty backup.
   init-backup:
-    image: doozer:0.11.0
+    image: doozer:0.12.0
     pull_policy: never
     profiles: [setup]
     entrypoint: [doozer, backup, init, /backup]

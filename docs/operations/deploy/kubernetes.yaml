@@ -94,7 +94,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: doozerd
-          image: registry.example/doozer:0.11.0
+          image: registry.example/doozer:0.12.0
           args: [--config, /etc/doozer/doozerd.yaml]
           envFrom:
             # DOOZERD_BACKUP, and the AWS_ variables for the store.
