@@ -21,32 +21,22 @@ import type {
   QuotaEntry,
   UsageEntry,
 } from '../protocol/native/index.ts';
-import { copyBody } from './arguments/arguments.ts';
+import type { CallOptions, EventOptions } from './common/index.ts';
 import {
+  bindMethods,
   callRules,
   captureOptions,
+  completePurpose,
+  copyBody,
   disconnectRules,
   entriesRules,
   loopRules,
-} from './arguments/options.ts';
-import { completePurpose } from './arguments/purpose.ts';
-import { bindMethods } from './bind-methods.ts';
-import { surveyPrograms } from './config/survey.ts';
-import { UsageTotals } from './data/usage-totals.ts';
-import type { Requests } from './transport/requests.ts';
-import type { ReplyTo, RequestFields } from './transport/retry.ts';
-import { SnapshotDownload } from './transport/snapshot-download.ts';
-import type {
-  CallOptions,
-  EntriesOptions,
-  EventOptions,
-  Health,
-  Joiner,
-  LogEntries,
-  LogPlace,
-  LogState,
-  Members,
-} from './types.ts';
+} from './common/index.ts';
+import { surveyPrograms } from './config/index.ts';
+import { UsageTotals } from './data/index.ts';
+import type { LogState, ReplyTo, RequestFields, Requests } from './transport/index.ts';
+import { SnapshotDownload } from './transport/index.ts';
+import type { EntriesOptions, Health, Joiner, LogEntries, LogPlace, Members } from './types.ts';
 
 /** Administrative requests for operators and their tools: node status, membership and the log. */
 export class Admin {

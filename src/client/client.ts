@@ -2,48 +2,40 @@ import { isRecord, type KeyForm, type NodeId } from '../base/index.ts';
 import { checkServiceName } from '../core/services/index.ts';
 import { onAbort } from '../io/async/index.ts';
 import { Admin } from './admin.ts';
-import { checkDuration, checkFunction, checkString } from './arguments/arguments.ts';
+import type { CallOptions, WaitOptions } from './common/index.ts';
 import {
   callRules,
   captureOptions,
+  checkDuration,
+  checkFunction,
   checkOptionNames,
+  checkString,
   closeRules,
   drainRules,
   instanceRules,
   serviceRules,
-} from './arguments/options.ts';
-import { PathPrefix } from './arguments/path-prefix.ts';
+  warn,
+} from './common/index.ts';
 import { type ClientComponents, createComponents } from './components.ts';
-import type { KeyOf, Keys, KeysOptions } from './data/keys.ts';
-import { KeySpaces } from './data/keys.ts';
-import type { ClientEvents, ClientListener } from './events.ts';
-import type { Lease } from './leases/lease.ts';
+import type { KeyOf, Keys, KeysOptions, Lease } from './data/index.ts';
+import { KeySpaces, PathPrefix } from './data/index.ts';
+import type { LeaseReport } from './locks/index.ts';
 import { Namespace } from './namespace.ts';
 import {
-  followInstanceAddress,
-  type OwnAddresses,
-  unknownOwnAddresses,
-} from './services/instance-address.ts';
-import {
   ActiveRegistration,
+  followInstanceAddress,
+  followService,
   type InstanceOptions,
+  type OwnAddresses,
   type Registration,
+  type Service,
+  type ServiceOptions,
+  unknownOwnAddresses,
   validateInstance,
-} from './services/registration.ts';
-import { followService, type Service, type ServiceOptions } from './services/service.ts';
-import type { Requests } from './transport/requests.ts';
-import { noSessionFields } from './transport/session.ts';
-import { withTimeout } from './transport/with-timeout.ts';
-import type {
-  CallOptions,
-  ClientDeps,
-  ClientOptions,
-  CloseOptions,
-  DrainOptions,
-  LeaseReport,
-  WaitOptions,
-} from './types.ts';
-import { warn } from './warnings.ts';
+} from './services/index.ts';
+import type { ClientEvents, ClientListener, Requests } from './transport/index.ts';
+import { noSessionFields, withTimeout } from './transport/index.ts';
+import type { ClientDeps, ClientOptions, CloseOptions, DrainOptions } from './types.ts';
 
 /** The timeout for each of the two requests that remove a registration when the client closes. */
 const deregisterTimeoutMs = 250;

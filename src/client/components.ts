@@ -1,19 +1,19 @@
 import { limits } from '../base/index.ts';
-import { checkDuration, checkLeaseLength, checkString } from './arguments/arguments.ts';
-import { WatchQueue } from './data/watch-queue.ts';
-import { ConnectionEvents } from './events.ts';
-import { ClientKeepAlives } from './leases/keep-alives.ts';
-import { ClientLeases } from './leases/leases.ts';
-import { Enqueuer } from './locks/enqueuer.ts';
-import { LockHolders } from './locks/holders.ts';
-import type { Calendar } from './schedule/due.ts';
-import { Cleanups } from './transport/cleanups.ts';
-import { ConnectionManager } from './transport/connection-manager.ts';
-import { Requests } from './transport/requests.ts';
-import { RollbackCheck } from './transport/rollback-check.ts';
-import { SessionManager } from './transport/session-manager.ts';
-import type { ClientDeps, ClientOptions, PrivateFiles } from './types.ts';
-import { warnEachTime } from './warnings.ts';
+import { checkDuration, checkLeaseLength, checkString, warnEachTime } from './common/index.ts';
+import type { PrivateFiles } from './config/index.ts';
+import { WatchQueue } from './data/index.ts';
+import type { Calendar } from './jobs/index.ts';
+import { ClientLeases, Enqueuer, LockHolders } from './locks/index.ts';
+import {
+  Cleanups,
+  ClientKeepAlives,
+  ConnectionEvents,
+  ConnectionManager,
+  Requests,
+  RollbackCheck,
+  SessionManager,
+} from './transport/index.ts';
+import type { ClientDeps, ClientOptions } from './types.ts';
 
 /** Longer than the node's own timeout, so that the node's response arrives first. */
 const requestTimeoutMs = limits.requestTimeoutMs + 500;

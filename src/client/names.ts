@@ -1,5 +1,5 @@
 import { truncateForMessage } from '../base/index.ts';
-import { checkString } from './arguments/arguments.ts';
+import { checkString } from './common/index.ts';
 
 /** A name cannot be empty, so the empty string is encoded as an escape without digits. */
 const emptyName = '=';

@@ -1,130 +1,144 @@
 import type { NativeFile } from '../protocol/native/index.ts';
+import type {
+  CallOptions,
+  EventOptions,
+  ListOptions,
+  ReadOptions,
+  WaitOptions,
+} from './common/index.ts';
 import {
+  bindMethods,
+  callRules,
+  campaignRules,
+  captureOptions,
+  checkAbsolute,
   checkFunction,
   checkInteger,
   checkString,
   copyBody,
-  estimateWriteSize,
-} from './arguments/arguments.ts';
-import { captureTransaction } from './arguments/capture-transaction.ts';
-import {
-  callRules,
-  campaignRules,
-  captureOptions,
   createRules,
   deleteTreeRules,
+  estimateWriteSize,
   grantRules,
   leadRules,
   leaseRules,
   listRules,
   loopRules,
+  parseTtlOptions,
   readRules,
+  type TtlOptions,
   watchRules,
-} from './arguments/options.ts';
-import { checkAbsolute, type PathPrefix } from './arguments/path-prefix.ts';
-import { parseTtlOptions, type TtlOptions } from './arguments/ttl.ts';
-import {
-  type DeleteOptions,
-  parseCountOptions,
-  parseSetArguments,
-  parseWindowOptions,
-  parseWriteArguments,
-  type SetOptions,
-} from './arguments/write-arguments.ts';
-import { bindMethods } from './bind-methods.ts';
+} from './common/index.ts';
 import type { ClientComponents } from './components.ts';
-import { type AppliedConfig, type ApplyConfigOptions, applyConfig } from './config/apply.ts';
-import { type Config, openConfig } from './config/config.ts';
-import { type Configs, openConfigs } from './config/many/configs.ts';
-import { validateJson } from './config/run-schema.ts';
-import { type Schema, separateSchema } from './config/schema.ts';
-import type { ConfigDeps, ConfigOptions } from './config/start.ts';
-import { type Event, FileContent, WalkedFile, withLeftMs } from './data/bodies.ts';
-import { cancellableIterator } from './data/cancellable-iterator.ts';
-import { registerChangesSource } from './data/changes.ts';
-import { countInWindow, countWithTtl } from './data/counters.ts';
-import { type FollowedFiles, followFiles } from './data/follow.ts';
-import type { Listing } from './data/listing.ts';
+import type { ConfigDeps, ConfigOptions } from './config/index.ts';
 import {
-  type Compare,
-  type Decision,
-  del,
-  type Operation,
-  put,
-  type Transaction,
-  toDecision,
-} from './data/transaction.ts';
-import { deleteTree, rootDeletionError } from './data/tree-deletion.ts';
-import { type Updater, updateFile } from './data/update.ts';
-import { Watches } from './data/watch.ts';
-import { writeIfRevision } from './data/write-if-revision.ts';
-import {
-  type Lease,
-  type LeaseOptions,
-  type Releasable,
-  toLeaseId,
-  toLiveLeaseId,
-} from './leases/lease.ts';
-import type { ClientLeases } from './leases/leases.ts';
-import { AwaitingFrame } from './locks/awaiting-frame.ts';
-import { detectDeadlock } from './locks/deadlock.ts';
-import {
-  type CampaignOptions,
-  campaign,
-  getLeader,
-  type Leader,
-  type Leadership,
-  type LeaderTask,
-  type LeadOptions,
-  lead,
-  observe,
-} from './locks/election.ts';
-import { JoinLimiter } from './locks/enqueuer.ts';
-import {
-  createFencedSend,
-  type Fence,
-  type Guarded,
-  hasLockGuard,
-  toFence,
-} from './locks/fence.ts';
-import {
-  acquireLock,
-  acquirePermit,
-  acquireReadWriteLock,
-  captureLockOptions,
-  checkPermits,
-  type LockOptions,
-  runWithLock,
-  tryLock,
-} from './locks/lock.ts';
-import { type Lock, type QueueClient, QueueEntry } from './locks/queue.ts';
-import { readFirstPage } from './locks/queue-search.ts';
-import { withQueueTimeout } from './locks/queue-timeout.ts';
-import { once } from './schedule/once.ts';
-import { schedule } from './schedule/schedule.ts';
-import type { OnceOptions, Run, RunDeps, ScheduledRun, ScheduleOptions } from './schedule/types.ts';
-import { share } from './share/share.ts';
-import type { Job, NamedShard, ShardTask, ShareOptions } from './share/types.ts';
-import { jobWatchTerms } from './share/view.ts';
-import type { Requests } from './transport/requests.ts';
-import { withTimeout } from './transport/with-timeout.ts';
+  type AppliedConfig,
+  type ApplyConfigOptions,
+  applyConfig,
+  type Config,
+  type Configs,
+  openConfig,
+  openConfigs,
+  type Schema,
+  separateSchema,
+  validateJson,
+} from './config/index.ts';
 import type {
-  CallOptions,
   Counted,
   CountedInWindow,
   CountOptions,
   Created,
   DeleteTreeOptions,
-  EventOptions,
   FileStat,
-  GrantOptions,
-  ListOptions,
   Reading,
-  ReadOptions,
-  WaitOptions,
   WatchOptions,
   WindowOptions,
-} from './types.ts';
+} from './data/index.ts';
+import {
+  type Compare,
+  cancellableIterator,
+  captureTransaction,
+  countInWindow,
+  countWithTtl,
+  createFencedSend,
+  type Decision,
+  type DeleteOptions,
+  del,
+  deleteTree,
+  type Event,
+  type Fence,
+  FileContent,
+  type FollowedFiles,
+  followFiles,
+  type Guarded,
+  hasLockGuard,
+  type Lease,
+  type LeaseOptions,
+  type Operation,
+  type PathPrefix,
+  parseCountOptions,
+  parseSetArguments,
+  parseWindowOptions,
+  parseWriteArguments,
+  put,
+  type Releasable,
+  registerChangesSource,
+  rootDeletionError,
+  type SetOptions,
+  type Transaction,
+  toDecision,
+  toFence,
+  toLeaseId,
+  toLiveLeaseId,
+  type Updater,
+  updateFile,
+  WalkedFile,
+  Watches,
+  withLeftMs,
+  writeIfRevision,
+} from './data/index.ts';
+import type {
+  Job,
+  NamedShard,
+  OnceOptions,
+  Run,
+  RunDeps,
+  ScheduledRun,
+  ScheduleOptions,
+  ShardTask,
+  ShareOptions,
+} from './jobs/index.ts';
+import { jobWatchTerms, once, schedule, share } from './jobs/index.ts';
+import type { ClientLeases, GrantOptions } from './locks/index.ts';
+import {
+  AwaitingFrame,
+  acquireLock,
+  acquirePermit,
+  acquireReadWriteLock,
+  type CampaignOptions,
+  campaign,
+  captureLockOptions,
+  checkPermits,
+  detectDeadlock,
+  getLeader,
+  JoinLimiter,
+  type Leader,
+  type Leadership,
+  type LeaderTask,
+  type LeadOptions,
+  type Lock,
+  type LockOptions,
+  lead,
+  observe,
+  type QueueClient,
+  QueueEntry,
+  readFirstPage,
+  runWithLock,
+  tryLock,
+  withQueueTimeout,
+} from './locks/index.ts';
+import type { Listing, Requests } from './transport/index.ts';
+import { withTimeout } from './transport/index.ts';
 
 /**
  * The methods that work on paths. A `Client` is the namespace of the whole tree, and `namespace`

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { flattenPages } from '../../src/client/data/listing.ts';
+import { flattenPages } from '../../src/client/transport/listing.ts';
 
 async function* flattenSimply(pages) {
   for await (const page of pages) for (const item of page) yield item;

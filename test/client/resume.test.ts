@@ -2,7 +2,7 @@
 // received.
 import { expect, test } from 'vitest';
 import { doozer } from '../../src/cli/doozer/main.ts';
-import { createListing } from '../../src/client/data/listing.ts';
+import { createListing } from '../../src/client/transport/listing.ts';
 import { FakeTerminal } from '../cli/fake-terminal.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { serve } from './fake-server.ts';

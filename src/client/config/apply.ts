@@ -9,18 +9,18 @@ import {
   listProblems,
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
+import type { CallOptions } from '../common/index.ts';
 import {
+  applyConfigRules,
+  captureOptions,
   checkDuration,
   checkFunction,
   checkInteger,
   checkString,
   copyBody,
-} from '../arguments/arguments.ts';
-import { applyConfigRules, captureOptions } from '../arguments/options.ts';
-import type { PathPrefix } from '../arguments/path-prefix.ts';
-import type { SetOptions } from '../arguments/write-arguments.ts';
-import type { Requests } from '../transport/requests.ts';
-import type { CallOptions, FileStat } from '../types.ts';
+} from '../common/index.ts';
+import type { FileStat, PathPrefix, SetOptions } from '../data/index.ts';
+import type { Requests } from '../transport/index.ts';
 import { DocumentParser, selectTurns } from './document.ts';
 import { surveyPrograms } from './survey.ts';
 

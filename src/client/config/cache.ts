@@ -1,8 +1,8 @@
 // Keeps the last valid files of a configuration in a private local file. It holds the stored text
 // instead of the schema's value, so that a new version of the program validates it with its own schema.
 import { errorMessage, isRecord, parseRecord } from '../../base/index.ts';
-import type { PrivateFiles } from '../types.ts';
-import { warnEachTime } from '../warnings.ts';
+import { warnEachTime } from '../common/index.ts';
+import type { PrivateFiles } from './private-files.ts';
 import type { ConfigFile, Snapshot } from './snapshot.ts';
 
 const formatVersion = 1;

@@ -1,12 +1,15 @@
 // Implements `Namespace.config`.
 import { limits } from '../../base/index.ts';
-import { checkString } from '../arguments/arguments.ts';
-import { captureOptions, configChangesRules } from '../arguments/options.ts';
-import { bindMethods } from '../bind-methods.ts';
-import { cancellableIterator } from '../data/cancellable-iterator.ts';
-import { withTimeout } from '../transport/with-timeout.ts';
-import type { EventOptions, WaitOptions } from '../types.ts';
-import { warnEachTime } from '../warnings.ts';
+import type { EventOptions, WaitOptions } from '../common/index.ts';
+import {
+  bindMethods,
+  captureOptions,
+  checkString,
+  configChangesRules,
+  warnEachTime,
+} from '../common/index.ts';
+import { cancellableIterator } from '../data/index.ts';
+import { withTimeout } from '../transport/index.ts';
 import { areEqualValues } from './equal-values.ts';
 import { ConfigFeed } from './feed.ts';
 import { LiveConfig } from './live-config.ts';

@@ -1,7 +1,7 @@
 // Connects one configuration to the cluster: passes on the changes of its watch, and responds to probes.
 import type { ConfigQuery, ConfigVerdict } from '../../protocol/native/index.ts';
-import type { PathPrefix } from '../arguments/path-prefix.ts';
-import { getFollowedRevision } from '../data/follow.ts';
+import type { PathPrefix } from '../data/index.ts';
+import { getFollowedRevision } from '../data/index.ts';
 import type { LiveConfig } from './live-config.ts';
 import { type ConfigClient, type ConfigReader, toEndError } from './reader.ts';
 import type { ConfigSource } from './source.ts';

@@ -2,7 +2,7 @@
 import { errorMessage, limits } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { ConfigState, ConfigVerdict } from '../../protocol/native/index.ts';
-import { warnEachTime } from '../warnings.ts';
+import { warnEachTime } from '../common/index.ts';
 import type { ConfigCache } from './cache.ts';
 import type { LiveState } from './reader.ts';
 import { describeStall } from './run-schema.ts';

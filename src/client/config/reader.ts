@@ -3,11 +3,10 @@ import { ClusterError, truncateForMessage } from '../../base/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { ConfigQuery } from '../../protocol/native/index.ts';
-import type { WalkedFile } from '../data/bodies.ts';
-import type { FollowedFiles } from '../data/follow.ts';
-import type { Listing } from '../data/listing.ts';
-import { isRetryable } from '../transport/reply-errors.ts';
-import type { EventOptions, FileStat, ListOptions, ReadOptions } from '../types.ts';
+import type { EventOptions, ListOptions, ReadOptions } from '../common/index.ts';
+import type { FileStat, FollowedFiles, WalkedFile } from '../data/index.ts';
+import type { Listing } from '../transport/index.ts';
+import { isRetryable } from '../transport/index.ts';
 import type { Position, Snapshot } from './snapshot.ts';
 import type { Waiters } from './waiters.ts';
 

@@ -8,8 +8,7 @@ import type {
   NativeReply,
   NativeRequest,
 } from '../../protocol/native/index.ts';
-import type { CallDeps } from '../transport/call.ts';
-import type { Connection, PendingRequest } from '../transport/connection.ts';
+import type { CallDeps, Connection, PendingRequest } from '../transport/index.ts';
 
 type Reported = {
   /** The path or glob in the whole tree. */

@@ -1,6 +1,6 @@
 // The part of Standard Schema (https://standardschema.dev) that the library uses.
 import { shareErrorClass } from '../../base/index.ts';
-import type { ReadOptions } from '../types.ts';
+import type { ReadOptions } from '../common/index.ts';
 
 export type SchemaIssue = {
   readonly message: string;

@@ -1,14 +1,21 @@
 // What `config` and `configs` share: their options, and the start from the cluster, one node or a cache.
 import { ClusterError, limits } from '../../base/index.ts';
 import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
-import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
-import { callRules, captureOptions, configRules } from '../arguments/options.ts';
-import type { PathPrefix } from '../arguments/path-prefix.ts';
-import type { CallDeps } from '../transport/call.ts';
-import { withTimeout } from '../transport/with-timeout.ts';
-import type { EventOptions, PrivateFiles, WaitOptions } from '../types.ts';
-import { warnEachTime } from '../warnings.ts';
+import type { EventOptions, WaitOptions } from '../common/index.ts';
+import {
+  callRules,
+  captureOptions,
+  checkFunction,
+  checkInteger,
+  checkString,
+  configRules,
+  warnEachTime,
+} from '../common/index.ts';
+import type { PathPrefix } from '../data/index.ts';
+import type { CallDeps } from '../transport/index.ts';
+import { withTimeout } from '../transport/index.ts';
 import { ConfigCache } from './cache.ts';
+import type { PrivateFiles } from './private-files.ts';
 import {
   type ConfigClient,
   type ConfigReader,

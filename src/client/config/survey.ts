@@ -1,7 +1,7 @@
 import type { ConfigQuery, ConfigSurvey } from '../../protocol/native/index.ts';
-import { copyBody } from '../arguments/arguments.ts';
-import type { Requests } from '../transport/requests.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../common/index.ts';
+import { copyBody } from '../common/index.ts';
+import type { Requests } from '../transport/index.ts';
 
 /** Implements `Admin.surveyConfig`. */
 export async function surveyPrograms(

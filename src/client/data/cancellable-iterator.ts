@@ -1,5 +1,5 @@
 import { offAbort, onAbort } from '../../io/async/index.ts';
-import type { EventOptions } from '../types.ts';
+import type { EventOptions } from '../common/index.ts';
 
 /**
  * Wraps the generator `run` so that its signal is also aborted when the caller leaves the loop. A

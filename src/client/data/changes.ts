@@ -1,8 +1,9 @@
 import { ClusterError, must } from '../../base/index.ts';
-import { isRetryable } from '../transport/reply-errors.ts';
-import type { EventOptions, ListOptions, WatchOptions } from '../types.ts';
+import type { EventOptions, ListOptions } from '../common/index.ts';
+import type { Listing } from '../transport/index.ts';
+import { isRetryable } from '../transport/index.ts';
 import type { Event, WalkedFile } from './bodies.ts';
-import type { Listing } from './listing.ts';
+import type { WatchOptions } from './types.ts';
 
 /** A `Namespace` or a `Client`. */
 export type ChangesClient = { revision(options: EventOptions): Promise<number> };

@@ -1,10 +1,11 @@
 // Implements the counts of a `Namespace` that have a time to live.
 import { truncateForMessage } from '../../base/index.ts';
-import type { ClientComponents } from '../components.ts';
-import type { Requests } from '../transport/requests.ts';
-import type { CallOptions, Counted, CountedInWindow } from '../types.ts';
-import { warn } from '../warnings.ts';
+import type { CallOptions } from '../common/index.ts';
+import { warn } from '../common/index.ts';
+import type { Requests } from '../transport/index.ts';
+import type { Senders } from './fence.ts';
 import type { OperationOf } from './transaction.ts';
+import type { Counted, CountedInWindow } from './types.ts';
 
 type ExpiringCount = {
   readonly action: string;
@@ -17,7 +18,7 @@ type ExpiringCount = {
 const warnedClients = new WeakSet<Requests>();
 
 function sendCount(
-  { requests, sendFenced }: ClientComponents,
+  { requests, sendFenced }: Senders,
   { action, request, ttlMs }: ExpiringCount,
   isWindow: boolean,
   options: CallOptions,
@@ -28,7 +29,7 @@ function sendCount(
 }
 
 export async function countWithTtl(
-  components: ClientComponents,
+  components: Senders,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<Counted> {
@@ -43,7 +44,7 @@ export async function countWithTtl(
 }
 
 export async function countInWindow(
-  components: ClientComponents,
+  components: Senders,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<CountedInWindow> {

@@ -1,7 +1,8 @@
 import { ClusterError, sameBytes, truncateForMessage } from '../../base/index.ts';
-import type { EventOptions, FileStat, ReadOptions } from '../types.ts';
+import type { EventOptions, ReadOptions } from '../common/index.ts';
 import type { Event, WalkedFile } from './bodies.ts';
 import { type BeforeRetry, type ChangesClient, streamChanges } from './changes.ts';
+import type { FileStat } from './types.ts';
 
 /** A file in the map that `Namespace.follow` yields. */
 export type FollowedFile = Pick<

@@ -9,12 +9,10 @@ import {
 } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { checkString } from '../arguments/arguments.ts';
-import { callRules, captureOptions, keysRules } from '../arguments/options.ts';
-import { bindMethods } from '../bind-methods.ts';
-import type { Requests } from '../transport/requests.ts';
-import { withTimeout } from '../transport/with-timeout.ts';
-import type { CallOptions, WaitOptions } from '../types.ts';
+import type { CallOptions, WaitOptions } from '../common/index.ts';
+import { bindMethods, callRules, captureOptions, checkString, keysRules } from '../common/index.ts';
+import type { Requests } from '../transport/index.ts';
+import { withTimeout } from '../transport/index.ts';
 
 /** The type of the keys of a form: a string for `uuid`, otherwise a number. */
 export type KeyOf<Form extends KeyForm> = Form extends 'uuid' ? string : number;

@@ -8,18 +8,21 @@ import {
   type NativeResult,
   relations,
 } from '../../protocol/native/index.ts';
-import { checkInteger, checkString, copyBody } from '../arguments/arguments.ts';
 import {
   adviseCompare,
   adviseGuard,
   captureOptions,
+  checkInteger,
+  checkString,
+  copyBody,
+  isArrayCallback,
   type OptionRules,
-} from '../arguments/options.ts';
-import { parseTtlOptions, type TtlOptions } from '../arguments/ttl.ts';
-import { isArrayCallback } from '../bind-methods.ts';
-import { type Lease, toLeaseId, toLiveLeaseId } from '../leases/lease.ts';
-import type { Counted, Created } from '../types.ts';
+  parseTtlOptions,
+  type TtlOptions,
+} from '../common/index.ts';
 import { FileContent } from './bodies.ts';
+import { type Lease, toLeaseId, toLiveLeaseId } from './lease-options.ts';
+import type { Counted, Created } from './types.ts';
 
 /** A condition on a file, for the `compares` of a transaction. Create one with `when`. */
 export type Compare = NativeCompare;

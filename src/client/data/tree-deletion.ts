@@ -1,12 +1,11 @@
 // Deletes a subtree step by step, for the library and the HTTP API.
 import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import { checkFunction, checkInteger, checkString } from '../arguments/arguments.ts';
-import { badPathError } from '../arguments/path-prefix.ts';
-import type { ClientComponents } from '../components.ts';
-import { fencePartCount } from '../locks/fence.ts';
-import type { ReplyTo, RequestFields } from '../transport/retry.ts';
-import type { DeleteTreeOptions } from '../types.ts';
+import { badPathError, checkFunction, checkInteger, checkString } from '../common/index.ts';
+import type { ReplyTo, RequestFields } from '../transport/index.ts';
+import type { Senders } from './fence.ts';
+import { fencePartCount } from './fence.ts';
+import type { DeleteTreeOptions } from './types.ts';
 
 type ListedFile = { readonly path: string; readonly revision: number };
 
@@ -195,7 +194,7 @@ export function rootDeletionError(absolute: string): ClusterError {
 
 /** Implements `Namespace.deleteTree`. `path` is absolute. */
 export async function deleteTree(
-  { requests, sendFenced }: Pick<ClientComponents, 'requests' | 'sendFenced'>,
+  { requests, sendFenced }: Senders,
   path: string,
   { guard, onProgress, ...options }: DeleteTreeOptions,
 ): Promise<number> {

@@ -1,11 +1,11 @@
 import { backoffMs, ClusterError, type Prng, sameBytes } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { copyBody } from '../arguments/arguments.ts';
-import type { DeleteOptions, SetOptions } from '../arguments/write-arguments.ts';
-import { type LeaseOptions, toLeaseId } from '../leases/lease.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../common/index.ts';
+import { copyBody } from '../common/index.ts';
 import { FileContent } from './bodies.ts';
+import { type LeaseOptions, toLeaseId } from './lease-options.ts';
+import type { DeleteOptions, SetOptions } from './write-arguments.ts';
 
 /** Computes a file's new body from its current content. `null` stands for a missing file, in both directions. */
 export type Updater<Body extends Uint8Array | string | null = Uint8Array | string | null> = (

@@ -1,9 +1,8 @@
 import { type ClusterError, escapeControls, limits, type Prng } from '../../base/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
-import type { PendingRequest } from '../transport/connection.ts';
-import type { ConnectionManager } from '../transport/connection-manager.ts';
-import { retryDelayMs } from '../transport/retry-delay.ts';
-import { warnEachTime } from '../warnings.ts';
+import { warnEachTime } from '../common/index.ts';
+import type { ConnectionManager, PendingRequest } from '../transport/index.ts';
+import { retryDelayMs } from '../transport/index.ts';
 
 type WatchQueueDeps = {
   readonly connections: Pick<ConnectionManager, 'submit'>;

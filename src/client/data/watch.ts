@@ -1,18 +1,19 @@
 import { assert, ClusterError, limits } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { NativeEvent, NativeReply, NativeRequest } from '../../protocol/native/index.ts';
-import { checkInteger } from '../arguments/arguments.ts';
-import type { PathPrefix } from '../arguments/path-prefix.ts';
-import { bindMethods } from '../bind-methods.ts';
-import { rethrowWithCallerStack } from '../transport/caller-stack.ts';
-import type { Connection } from '../transport/connection.ts';
-import type { ConnectionManager } from '../transport/connection-manager.ts';
-import { toClusterError } from '../transport/reply-errors.ts';
-import type { Requests } from '../transport/requests.ts';
-import type { SessionManager } from '../transport/session-manager.ts';
-import type { EventOptions, WatchOptions } from '../types.ts';
+import type { EventOptions } from '../common/index.ts';
+import { bindMethods, checkInteger } from '../common/index.ts';
+import type {
+  Connection,
+  ConnectionManager,
+  Requests,
+  SessionManager,
+} from '../transport/index.ts';
+import { rethrowWithCallerStack, toClusterError } from '../transport/index.ts';
 import { Event } from './bodies.ts';
 import { EntryCollector } from './entry-collector.ts';
+import type { PathPrefix } from './path-prefix.ts';
+import type { WatchOptions } from './types.ts';
 import type { QueuedWatch, WatchQueue } from './watch-queue.ts';
 
 /**

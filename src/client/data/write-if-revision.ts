@@ -1,5 +1,5 @@
 import { ClusterError } from '../../base/index.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../common/index.ts';
 import { type Decision, type OperationOf, type Transaction, when } from './transaction.ts';
 
 type Transactor = {

@@ -1,8 +1,8 @@
 import { ClusterError, truncateForMessage } from '../../base/index.ts';
 import { forwardAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { EventOptions } from '../types.ts';
-import { warn } from '../warnings.ts';
+import type { EventOptions } from '../common/index.ts';
+import { warn } from '../common/index.ts';
 import { checkWhileWaiting } from './awaiting-frame.ts';
 import type { Holder } from './holders.ts';
 

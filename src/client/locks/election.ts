@@ -1,12 +1,10 @@
 import { ClusterError, isRecord, type Prng, rethrowAsPartial } from '../../base/index.ts';
 import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { BodyReader } from '../data/bodies.ts';
-import { put } from '../data/transaction.ts';
-import { isRetryable, isTemporary } from '../transport/reply-errors.ts';
-import { retryDelayMs } from '../transport/retry-delay.ts';
-import type { CallOptions, EventOptions } from '../types.ts';
-import { warn } from '../warnings.ts';
+import type { CallOptions, EventOptions } from '../common/index.ts';
+import { warn } from '../common/index.ts';
+import { BodyReader, put } from '../data/index.ts';
+import { isRetryable, isTemporary, retryDelayMs } from '../transport/index.ts';
 import type { LockHolders } from './holders.ts';
 import { acquireLock, type LockOptions } from './lock.ts';
 import { type Lock, type QueueClient, QueueEntry, waitForEvent } from './queue.ts';

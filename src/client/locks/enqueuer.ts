@@ -1,11 +1,11 @@
 // Joins the queue of a lock with one write, which grants the entry's lease and creates its file.
 import { ClusterError } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
-import { checkLeaseLength, copyBody, estimateWriteSize } from '../arguments/arguments.ts';
-import type { Lease } from '../leases/lease.ts';
-import type { ClientLeases } from '../leases/leases.ts';
-import { PendingWork } from '../transport/pending-work.ts';
-import type { Requests } from '../transport/requests.ts';
+import { checkLeaseLength, copyBody, estimateWriteSize } from '../common/index.ts';
+import type { Lease } from '../data/index.ts';
+import type { Requests } from '../transport/index.ts';
+import { PendingWork } from '../transport/index.ts';
+import type { ClientLeases } from './leases.ts';
 
 export type EnqueueOptions = {
   readonly body: Uint8Array | string;

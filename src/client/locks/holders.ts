@@ -1,8 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { PendingWork } from '../transport/pending-work.ts';
-import type { LockContext } from '../types.ts';
-import { warn } from '../warnings.ts';
+import { warn } from '../common/index.ts';
+import type { PendingWork } from '../transport/index.ts';
 import type { AwaitingFrame } from './awaiting-frame.ts';
 import { QueueEntry } from './queue.ts';
 
@@ -121,3 +120,9 @@ export class LockHolders {
     else if (this.#closing.size === this.#running.size) this.#onlyCallersRemain.resolve();
   }
 }
+
+/** Carries the holders of locks through asynchronous calls, as Node's `AsyncLocalStorage` does. */
+export type LockContext = {
+  run<T>(holders: readonly object[], work: () => T): T;
+  getStore(): readonly object[] | undefined;
+};

@@ -1,9 +1,8 @@
 import { ClusterError, limits, rethrowAsPartial } from '../../base/index.ts';
-import { checkInteger, copyBody } from '../arguments/arguments.ts';
-import { captureOptions, lockRules } from '../arguments/options.ts';
-import type { Event } from '../data/bodies.ts';
-import { put } from '../data/transaction.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../common/index.ts';
+import { captureOptions, checkInteger, copyBody, lockRules } from '../common/index.ts';
+import type { Event } from '../data/index.ts';
+import { put } from '../data/index.ts';
 import { joinQueue, tryJoinQueue } from './file-lock.ts';
 import {
   blockUntilDeleted,

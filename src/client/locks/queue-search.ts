@@ -1,11 +1,10 @@
 // Finds entries in the queue of a lock or election with a few small reads, however long the queue is.
 import { ClusterError, truncateForMessage } from '../../base/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
-import type { PathPrefix } from '../arguments/path-prefix.ts';
-import { type FileContent, WalkedFile } from '../data/bodies.ts';
-import type { Listing } from '../data/listing.ts';
-import type { Requests } from '../transport/requests.ts';
-import type { CallOptions, ListOptions, ReadOptions } from '../types.ts';
+import type { CallOptions, ListOptions, ReadOptions } from '../common/index.ts';
+import type { PathPrefix } from '../data/index.ts';
+import { type FileContent, WalkedFile } from '../data/index.ts';
+import type { Listing, Requests } from '../transport/index.ts';
 
 /** A file in a queue's directory. */
 export type QueueFile = FileContent & { readonly path: string };

@@ -1,8 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
-import { Call, type CallDeps } from '../transport/call.ts';
-import { cleanupMs, withTimeout } from '../transport/with-timeout.ts';
-import type { EventOptions, WaitOptions } from '../types.ts';
+import type { EventOptions, WaitOptions } from '../common/index.ts';
+import { Call, type CallDeps, cleanupMs, withTimeout } from '../transport/index.ts';
 
 export type QueueBounds = EventOptions & {
   /** Called when the cluster reports an entry that the caller must wait for. */

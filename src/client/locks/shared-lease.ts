@@ -2,10 +2,10 @@
 // whose creation has an unknown outcome must be found and deleted, or it would block the queue for
 // as long as the lease lives.
 import { ClusterError } from '../../base/index.ts';
-import { type Decision, del, type Transaction, when } from '../data/transaction.ts';
-import type { Lease } from '../leases/lease.ts';
-import type { Cleanups } from '../transport/cleanups.ts';
-import type { CallOptions, Created } from '../types.ts';
+import type { CallOptions } from '../common/index.ts';
+import type { Created, Lease } from '../data/index.ts';
+import { type Decision, del, type Transaction, when } from '../data/index.ts';
+import type { Cleanups } from '../transport/index.ts';
 import { childPath, isQueueEntry, type QueueReader } from './queue-search.ts';
 
 /** The client methods that create and delete entries. */

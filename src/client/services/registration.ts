@@ -22,16 +22,12 @@ import {
 } from '../../core/services/index.ts';
 import { offAbort, onAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { checkLeaseLength } from '../arguments/arguments.ts';
-import { bindMethods } from '../bind-methods.ts';
-import type { Event } from '../data/bodies.ts';
-import type { ClientKeepAlives } from '../leases/keep-alives.ts';
-import type { Lease, LeaseOptions } from '../leases/lease.ts';
-import type { ClientLeases } from '../leases/leases.ts';
-import { isRetryable } from '../transport/reply-errors.ts';
-import { retryDelayMs } from '../transport/retry-delay.ts';
-import type { ClientDeps, EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
-import { warnEachTime } from '../warnings.ts';
+import type { EventOptions } from '../common/index.ts';
+import { bindMethods, checkLeaseLength, warnEachTime } from '../common/index.ts';
+import type { Event, Lease, LeaseOptions, Reading, WatchOptions } from '../data/index.ts';
+import type { ClientLeases, GrantOptions } from '../locks/index.ts';
+import type { ClientKeepAlives } from '../transport/index.ts';
+import { isRetryable, retryDelayMs } from '../transport/index.ts';
 import { followInstanceAddress, type OwnAddresses } from './instance-address.ts';
 
 /** The instance to register. Only `address` is required. */
@@ -99,7 +95,7 @@ type RegistrationDeps = {
   readonly keepAlives: Pick<ClientKeepAlives, 'add' | 'remove'>;
   readonly leases: Pick<ClientLeases, 'release'>;
   readonly ownAddresses: OwnAddresses;
-  readonly hasAbortListener?: ClientDeps['hasAbortListener'];
+  readonly hasAbortListener?: ((signal: AbortSignal) => boolean) | undefined;
 };
 
 /** The timeout for each of the two requests that deregister an instance. */

@@ -1,7 +1,7 @@
 import { limits } from '../../base/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { AtomicChanges } from '../data/changes.ts';
+import type { AtomicChanges } from '../data/index.ts';
 
 /** The owner of a service table. See `TableReloads`. */
 type TableOwner = { readonly hasIgnoredFiles: boolean; takeReload(): boolean };

@@ -14,18 +14,17 @@ import {
 } from '../../core/services/index.ts';
 import { offAbort, onAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { bindMethods } from '../bind-methods.ts';
-import type { WalkedFile } from '../data/bodies.ts';
-import { cancellableIterator } from '../data/cancellable-iterator.ts';
+import type { EventOptions, WaitOptions } from '../common/index.ts';
+import { bindMethods, warnEachTime } from '../common/index.ts';
+import type { WalkedFile } from '../data/index.ts';
 import {
   type AtomicChanges,
   type BeforeRetry,
   type ChangesClient,
+  cancellableIterator,
   type ListingOrEvent,
   streamChanges,
-} from '../data/changes.ts';
-import type { EventOptions, WaitOptions } from '../types.ts';
-import { warnEachTime } from '../warnings.ts';
+} from '../data/index.ts';
 import { streamWithReloads } from './reloading-stream.ts';
 
 /**

@@ -16,10 +16,10 @@ import {
   type NativeRequest,
   nativeProtocol,
 } from '../../protocol/native/index.ts';
-import type { ConnectionEvents } from '../events.ts';
 import { AddressBook } from './address-book.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';
 import { DialFailures } from './dial-failures.ts';
+import type { ConnectionEvents } from './events.ts';
 import { Outage } from './outage.ts';
 import { retryDelayMs } from './retry-delay.ts';
 import { SwitchBackoff } from './switch-backoff.ts';

@@ -5,16 +5,13 @@ import {
   formatChangeId,
   type Revision,
 } from '../../base/index.ts';
-import {
-  checkDecodable,
-  checkDuration,
-  checkInteger,
-  checkString,
-} from '../arguments/arguments.ts';
-import { createListing, type Listing, type Page, type PagePosition } from '../data/listing.ts';
-import type { CallOptions, Diagnostics, ListOptions, ReadOptions } from '../types.ts';
+import type { CallOptions, ListOptions, ReadOptions } from '../common/index.ts';
+import { checkDuration, checkInteger, checkString } from '../common/index.ts';
 import { Call, type CallDeps, type CallPlan, type ChangeFields } from './call.ts';
 import { rethrowWithCallerStack } from './caller-stack.ts';
+import { checkDecodable } from './check-decodable.ts';
+import type { Diagnostics } from './events.ts';
+import { createListing, type Listing, type Page, type PagePosition } from './listing.ts';
 import { PendingWork } from './pending-work.ts';
 import {
   type Freshness,

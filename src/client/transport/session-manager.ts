@@ -1,7 +1,7 @@
 import { backoffMs, ClusterError, limits, sessionId } from '../../base/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
-import type { ClientKeepAlives } from '../leases/keep-alives.ts';
 import { Call, type CallDeps } from './call.ts';
+import type { ClientKeepAlives } from './keep-alives.ts';
 import type { ReplyTo, RequestFields } from './retry.ts';
 import { retryDelayMs } from './retry-delay.ts';
 import {

@@ -2,7 +2,6 @@ import { ClusterError, limits } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../protocol/native/index.ts';
-import type { LogState } from '../types.ts';
 import type { Connection, PendingRequest } from './connection.ts';
 import type { ConnectionManager } from './connection-manager.ts';
 import { toClusterError } from './reply-errors.ts';
@@ -146,3 +145,12 @@ export class SnapshotDownload implements PendingRequest {
     this.#wakeReader();
   }
 }
+
+/** The latest snapshot of one node, as a stream of chunks. */
+export type LogState = {
+  /** The encoded metadata of the snapshot: index, term, time and membership. */
+  readonly meta: Uint8Array;
+  /** The total size of all chunks. */
+  readonly bytes: number;
+  readonly pieces: AsyncIterable<Uint8Array>;
+};

@@ -1,8 +1,8 @@
 import { ClusterError } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
-import { checkDuration } from '../arguments/arguments.ts';
-import type { EventOptions, WaitOptions } from '../types.ts';
+import type { EventOptions, WaitOptions } from '../common/index.ts';
+import { checkDuration } from '../common/index.ts';
 import { rethrowWithCallerStack } from './caller-stack.ts';
 
 /** How long a timed-out wait may take to clean up, for example to leave a queue. */

@@ -4,7 +4,7 @@ import {
   streamChanges,
   walkTogether,
 } from '../../../src/client/data/changes.ts';
-import { createListing } from '../../../src/client/data/listing.ts';
+import { createListing } from '../../../src/client/transport/listing.ts';
 
 /** Returns a client whose walks receive these pages in turn. */
 function serve(...pages: { scopeId: number; paths: string[]; more?: boolean }[]) {

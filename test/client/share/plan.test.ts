@@ -4,7 +4,7 @@ import {
   assignShards as assign,
   findOwnShards,
   parsePlan,
-} from '../../../src/client/share/plan.ts';
+} from '../../../src/client/jobs/share/plan.ts';
 import { formatShards } from '../../../src/core/locks/index.ts';
 import { scale } from '../../support/scale.ts';
 

@@ -33,7 +33,7 @@ export const recipes = [
   {
     id: 'renew-only-asks',
     bug: 'a manual renewal only queries the remaining time of the lease',
-    file: 'src/client/leases/leases.ts',
+    file: 'src/client/locks/leases.ts',
     test: 'test/client/leases.test.ts',
     edits: [['leases: [toLeaseId(lease)], renew }', 'leases: [toLeaseId(lease)], renew: false }']],
   },
@@ -41,7 +41,7 @@ export const recipes = [
     id: 'renew-counted-from-answer',
     bug: 'the client times a manual renewal from the response instead of the request',
     source: 'etcd#9395',
-    file: 'src/client/leases/leases.ts',
+    file: 'src/client/locks/leases.ts',
     test: 'test/client/leases.test.ts',
     edits: [
       [
@@ -122,14 +122,14 @@ export const recipes = [
     bug: "a shard's checkpoint is written without the guard of its lock",
     source: 'Kleppmann 2016',
     wanted: { shards: true },
-    file: 'src/client/share/run-task.ts',
+    file: 'src/client/jobs/share/run-task.ts',
     edits: [['{ ...bounds, guard }', '{ ...bounds }']],
   },
   {
     id: 'schedule-trusts-own-clock',
     bug: "a schedule does not check a due time against the node's clock",
     wanted: { shards: true },
-    file: 'src/client/schedule/schedule.ts',
+    file: 'src/client/jobs/schedule/schedule.ts',
     edits: [['Math.min(localMs, nodeMs + nodeSlackMs)', 'localMs']],
   },
   {

@@ -241,7 +241,7 @@ export const sessions = [
     id: 'lease-counted-from-answer',
     bug: 'the client times a lease from the keep-alive response instead of the request',
     source: 'etcd#9395',
-    file: 'src/client/leases/keep-alives.ts',
+    file: 'src/client/transport/keep-alives.ts',
     test: 'test/client/leases.test.ts',
     edits: [
       [
@@ -253,7 +253,7 @@ export const sessions = [
   {
     id: 'grant-counted-from-last-copy',
     bug: 'the client times a new lease from its last retry, although an earlier attempt may have granted it',
-    file: 'src/client/leases/leases.ts',
+    file: 'src/client/locks/leases.ts',
     test: 'test/client/leases.test.ts',
     edits: [['call.sentAt.firstMs', 'call.sentAt.lastMs']],
   },

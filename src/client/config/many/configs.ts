@@ -1,13 +1,15 @@
 // Implements `Namespace.configs`.
 import { limits } from '../../../base/index.ts';
 import { documentEndings, formatOfDocument } from '../../../core/documents/index.ts';
-import { checkString } from '../../arguments/arguments.ts';
-import { captureOptions, configChangesRules } from '../../arguments/options.ts';
-import { cancellableIterator } from '../../data/cancellable-iterator.ts';
-import { getFollowedRevision } from '../../data/follow.ts';
-import { withTimeout } from '../../transport/with-timeout.ts';
-import type { EventOptions, WaitOptions } from '../../types.ts';
-import { warnEachTime } from '../../warnings.ts';
+import type { EventOptions, WaitOptions } from '../../common/index.ts';
+import {
+  captureOptions,
+  checkString,
+  configChangesRules,
+  warnEachTime,
+} from '../../common/index.ts';
+import { cancellableIterator, getFollowedRevision } from '../../data/index.ts';
+import { withTimeout } from '../../transport/index.ts';
 import type { ConfigStatus } from '../config.ts';
 import { areEqualValues } from '../equal-values.ts';
 import { ConfigReader, toEndError } from '../reader.ts';

@@ -1,7 +1,7 @@
 // Validates the documents of `configs` one by one, and keeps the last valid value of each.
 import { errorMessage, formatCount, sameBytes } from '../../../base/index.ts';
 import type { ConfigState } from '../../../protocol/native/index.ts';
-import type { FileChange } from '../../data/follow.ts';
+import type { FileChange } from '../../data/index.ts';
 import type { LiveState } from '../reader.ts';
 import { InvalidValueError } from '../schema.ts';
 import { type ConfigFile, findRevision, type Position, type Snapshot } from '../snapshot.ts';

@@ -2,7 +2,7 @@
 import { formatCount, limits } from '../../../base/index.ts';
 import { ancestorPaths, compileGlob, type Glob, type Path } from '../../../core/paths/index.ts';
 import type { ConfigQuery, ConfigVerdict } from '../../../protocol/native/index.ts';
-import type { PathPrefix } from '../../arguments/path-prefix.ts';
+import type { PathPrefix } from '../../data/index.ts';
 import type { ConfigReader } from '../reader.ts';
 import type { ConfigFile } from '../snapshot.ts';
 import { joinProblems } from '../source.ts';

@@ -1,0 +1,72 @@
+import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
+import { badPathError, checkAbsolute } from '../common/index.ts';
+import type { Branches, Compare } from './transaction.ts';
+
+/** Converts between the paths of a namespace and those of the tree. */
+export class PathPrefix {
+  /** The namespace's directory, or the empty string for the whole tree. */
+  readonly #directory: string;
+  /** The prefix was given with a trailing slash, as `/tenants/${id}` is for an empty id. */
+  readonly #hadTrailingSlash: boolean;
+
+  constructor(directory = '', endsInEmptyName = false) {
+    this.#directory = directory;
+    this.#hadTrailingSlash = endsInEmptyName;
+  }
+
+  /** Returns the prefix of a nested namespace. A trailing slash is optional. */
+  nest(directory: string): PathPrefix {
+    const path = directory.replace(/(?<=.)\/$/, '');
+    if (parsePath(path) === null) throw badPathError(directory, pathSyntaxHint);
+    return new PathPrefix(
+      path === '/' ? this.#directory : this.#directory + path,
+      directory.endsWith('/'),
+    );
+  }
+
+  /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */
+  prepend(path: string): string {
+    if (this.#directory === '') return path;
+    checkAbsolute(path);
+    return this.#directory + path;
+  }
+
+  /** Like `add`, but `/` stands for the namespace's own directory. */
+  prependToDirectory(path: string): string {
+    return path === '/' && this.#directory !== '' ? this.#directory : this.prepend(path);
+  }
+
+  /** Like `prependToDirectory`, but keeps the trailing slash of the namespace's prefix. */
+  prependToDeletion(path: string): string {
+    return this.#hadTrailingSlash ? this.prepend(path) : this.prependToDirectory(path);
+  }
+
+  prependToTransaction(branches: Branches): Branches {
+    const add = <Part extends { readonly path: string } | { readonly prefix: string }>(
+      part: Part,
+    ): Part =>
+      'path' in part
+        ? { ...part, path: this.prepend(part.path) }
+        : { ...part, prefix: this.prepend(part.prefix) };
+    const { compares, ifFalse, ifTrue } = branches;
+    return {
+      compares: compares.map((compare) => this.prependToCompare(compare)),
+      ifTrue: ifTrue.map(add),
+      ifFalse: ifFalse.map(add),
+    };
+  }
+
+  /** The guard of a lock names its file in the whole tree, so that it holds in every namespace. */
+  prependToCompare<Given extends Compare>(compare: Given): Given {
+    const path =
+      'absolutePath' in compare ? String(compare.absolutePath) : this.prepend(compare.path);
+    return { ...compare, path };
+  }
+
+  /** Returns a file or event of a response with its path relative to the namespace. */
+  strip<Item extends { readonly path: string }>(item: Item): Item {
+    return this.#directory === ''
+      ? item
+      : { ...item, path: item.path.slice(this.#directory.length) };
+  }
+}
