@@ -10,6 +10,7 @@ export {
   locateEntry,
   locksDirectory,
 } from './entry.ts';
+export { type JobRecordPlacement, locateJobRecord } from './job-records.ts';
 export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';
 export {
   onceFileName,

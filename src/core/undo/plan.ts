@@ -16,6 +16,11 @@ export type PlannedFile<Body> = {
   readonly current: (Version<Body> & { readonly revision: number }) | null;
   /** True if the history shows that no program made any of the writes to undo. */
   readonly isWrittenByHand?: boolean;
+  /**
+   * Set if a job that the undo must not rewind has written the file since. If another client wrote last,
+   * `past` is the job's last version.
+   */
+  readonly job?: { readonly path: string; readonly isLatestWriter: boolean };
 };
 
 /** `dependsOn` is a deleted file that must have returned first, because this step discards its value. */
@@ -27,6 +32,7 @@ export const skipReasons = {
   changedLater: 'was changed again later',
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',
+  job: 'was recorded by a job, which would repeat its work',
   historyGap: 'is a counter whose earlier values the history no longer has',
   busyFile: 'was rewritten so often that the history has dropped versions that this undo may need',
   conflict: 'was changed during the undo, or another file is in its way',
@@ -86,7 +92,8 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
     if (past?.fingerprint === current?.fingerprint && past?.isLeased === current?.isLeased) {
       this.unchangedCount += 1;
       const isRewritten = isOneChange && !isChangedLater && current?.isLeased === false;
-      if (isRewritten && !isOnlyDeleted && !isProtected(path)) this.rewrites.push(file);
+      if (isRewritten && !isOnlyDeleted && !isProtected(path) && !file.job)
+        this.rewrites.push(file);
       return;
     }
     if (past?.isLeased === false && !isSameFile) this.#deleted.push(file);
@@ -96,6 +103,7 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
     if (past?.isLeased || (current?.isLeased && !isSameFile)) this.skip(file, 'leased');
     else if (!isForced && isOverwriting) this.skip(file, 'changedLater');
     else if (isProtected(path)) this.skip(file, 'supervisor');
+    else if (file.job?.isLatestWriter) this.skip(file, 'job');
     else {
       this.changes.push(file);
       if (isOverwriting) this.forcedCount += 1;
@@ -108,6 +116,12 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
 
   listSkipped(reason: SkipReason): File[] {
     return this.skipped.filter((skip) => skip.reason === reason).map(({ file }) => file);
+  }
+
+  /** Returns the paths of the jobs whose records this plan does not rewind. */
+  listKeptJobs(): string[] {
+    const files = [...this.listSkipped('job'), ...this.changes];
+    return [...new Set(files.flatMap(({ job }) => job?.path ?? []))];
   }
 
   listLoweredCounters(): string[] {

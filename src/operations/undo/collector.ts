@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts';
 import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/index.ts';
 import { walkResuming } from '../files/listing.ts';
 import type { BusyGap } from '../history/retained-history.ts';
+import { JobRecords } from './job-records.ts';
 import { checkFileCount, type FilePlan, type PastFile, type PlannedChange } from './plan.ts';
 import type { Selection } from './selection.ts';
 
@@ -18,6 +19,8 @@ type CollectedFile = {
 
 export class FileCollector {
   readonly #plan: FilePlan;
+  readonly #selection: Selection;
+  readonly #jobRecords: JobRecords;
   /** Selects the writes of one change. `null` selects all. */
   readonly #matches: ((record: WriteRecord) => boolean) | null;
   readonly #show: ProgressReporter;
@@ -26,10 +29,13 @@ export class FileCollector {
 
   constructor(
     plan: FilePlan,
+    selection: Selection,
     matches: ((record: WriteRecord) => boolean) | null,
     show: ProgressReporter,
   ) {
     this.#plan = plan;
+    this.#selection = selection;
+    this.#jobRecords = new JobRecords(plan, selection);
     this.#matches = matches;
     this.#show = show;
   }
@@ -38,12 +44,13 @@ export class FileCollector {
   async add(record: WriteRecord, readPrevious: () => Promise<Uint8Array>): Promise<void> {
     const { isLeased, path, previous } = record;
     const known = this.#fileByPath.get(path)?.file;
+    if (known === undefined && this.#matches?.(record) === false) return;
+    await this.#jobRecords.follow(record, readPrevious);
     if (known !== undefined) {
       if (this.#matches === null || !known.needsValues) return known.skip(record);
       const replaced = previous && this.#plan.bodies.fingerprint(await readPrevious());
       return known.follow(record, this.#matches(record), replaced);
     }
-    if (this.#matches?.(record) === false) return;
     const past = previous && (await this.#plan.storeVersion(previous, await readPrevious()));
     if (this.#matches !== null) this.#plan.undoneSenders.add(toSenderKey(record));
     const isNew = past === null && !isLeased;
@@ -58,7 +65,7 @@ export class FileCollector {
   }
 
   /** Compares the collected files with the cluster, and adds them to the plan. They follow the revision `after`. */
-  async finish(client: Client, selection: Selection, after: number): Promise<void> {
+  async finish(client: Client, after: number): Promise<void> {
     const plan = this.#plan;
     const hasGaps = plan.gapsEndRevision > 0;
     const files = [...this.#fileByPath.values()];
@@ -73,8 +80,12 @@ export class FileCollector {
         const current = await plan.storeCurrent(found[i] ?? null);
         const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
         const planned = { path: file.path, past, current, isWrittenByHand };
-        if (this.#lacksPast(file, after)) this.#skipBusy(planned);
-        else if (this.#matches !== null) plan.add(planned, file.isChangedLater(current));
+        const lacksPast = this.#lacksPast(file, after);
+        const isChangedLater = this.#matches !== null && file.isChangedLater(current);
+        const jobRecord = await this.#jobRecords.protect(client, planned, lacksPast);
+        if (jobRecord !== null) plan.add(jobRecord, isChangedLater);
+        else if (lacksPast) this.#skipBusy(planned);
+        else if (this.#matches !== null) plan.add(planned, isChangedLater);
         else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
           if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');
         } else {
@@ -86,16 +97,15 @@ export class FileCollector {
     }
     for (const path of this.#busyGapByPath.keys()) {
       if (this.#fileByPath.has(path)) continue;
-      this.#skipBusy({
-        path,
-        past: null,
-        current: await plan.storeCurrent(await client.get(path)),
-      });
+      const file = { path, past: null, current: await plan.storeCurrent(await client.get(path)) };
+      const jobRecord = await this.#jobRecords.protect(client, file);
+      if (jobRecord === null) this.#skipBusy(file);
+      else plan.add(jobRecord, false);
     }
     if (!hasGaps || this.#matches !== null || plan.options.isOnlyDeleted) return;
     // All writes to these counters are in the gaps.
     const seen = new Set(this.#busyGapByPath.keys());
-    for (const { glob, matches } of selection.selectors) {
+    for (const { glob, matches } of this.#selection.selectors) {
       for await (const file of walkResuming((path) => client.walk(glob.text, { after: path }))) {
         const { lease, path, revision } = file;
         const isOmitted = revision > after && revision <= plan.gapsEndRevision && !lease;

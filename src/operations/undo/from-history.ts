@@ -2,6 +2,7 @@
 import { must, type ProgressReporter } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { ChangeMatcher, type WriteRecord } from '../../core/undo/index.ts';
+import type { PastChange } from '../../protocol/native/index.ts';
 import {
   type HistoryPoint,
   type RetainedHistory,
@@ -27,12 +28,12 @@ export async function planFromHistory(
 ): Promise<number> {
   const { selection, target } = request;
 
-  const collector = new FileCollector(plan, await createMatcher(source, request), show);
+  const collector = new FileCollector(plan, selection, await createMatcher(source, request), show);
   const history = await readHistory(source, selection.enclosingGlob, target, true, {
     allowsGaps,
   });
   await collectChanges(history, request, collector, plan);
-  await collector.finish(client, selection, history.after);
+  await collector.finish(client, history.after);
   return history.after;
 }
 
@@ -48,14 +49,15 @@ export async function collectChanges(
   for await (const change of changes) {
     range?.add(change);
     if (request.selection.matches(change.path))
-      await collector.add(change, async () =>
-        must(change.previous?.body ?? undefined, 'bodies must have been requested'),
-      );
+      await collector.add(change, () => readPreviousBody(change));
   }
   checkNoMissingWrite(history, request);
   collector.setBusyGaps(listAffectedFiles(history, request, range));
   plan.gapsEndRevision = getCompleteAfter() > after ? getCompleteAfter() : 0;
 }
+
+export const readPreviousBody = async ({ previous }: PastChange): Promise<Uint8Array> =>
+  must(previous?.body ?? undefined, 'bodies must have been requested');
 
 async function createMatcher(
   source: Client,

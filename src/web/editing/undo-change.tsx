@@ -37,6 +37,7 @@ function describeRemainder(run: UndoRun): string[] {
   const laterCount = plan.listSkipped('changedLater').length;
   const describe = (paths: readonly string[], why: string): string | false =>
     paths.length > 0 && `Skipped ${formatPaths(paths)}: ${why}.`;
+  const jobs = plan.listKeptJobs();
   const failed = run.listPaths('conflict', 'lastCopy');
   const options =
     laterCount + run.listPaths('conflict').length > 0 ? ['--allow', 'later-writes'] : [];
@@ -44,6 +45,8 @@ function describeRemainder(run: UndoRun): string[] {
     describeSkips('changedLater', 'changed again later'),
     describeSkips('leased', 'a file with a lease or TTL may be a lock'),
     describeSkips('supervisor', 'a record of "doozer run"'),
+    describeSkips('job', 'recorded by a job, which would repeat its work'),
+    jobs.length > 0 && `To rewind a job, undo the change from its directory: ${formatPaths(jobs)}.`,
     describe(
       run.listPaths('conflict'),
       'changed meanwhile, not writable, or blocked by a file that must be removed first',

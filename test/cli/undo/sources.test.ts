@@ -319,3 +319,32 @@ it('does not restore a file with a TTL from the backup', async () => {
   await node.run(`undo /a --to ${revision} --yes`);
   expect(await node.client.list('/a').toArray()).toEqual(['permanent']);
 });
+
+it('rewinds no job from the backup, and restores its deleted records as it left them', async () => {
+  const url = nodes.data('store');
+  mkdirSync(url);
+  await doozer(['backup', 'init', url], new FakeTerminal());
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
+  const { client, run } = await start({ historyRevisions: 200, eventSeconds: 0, backup });
+  await expect.poll(async () => (await run('backup status')).status).toBe(0);
+  const records = ['kept/.layout', 'kept/checkpoints/1', 'gone/.layout', 'gone/checkpoints/1'];
+  const write = (names, body) => Promise.all(names.map((name) => client.set(`/a/${name}`, body)));
+  await write([...records, 'checkpoints/own'], 'old');
+  const undo = `undo /a --to ${await client.revision()}`;
+  await write([...records, 'checkpoints/own', 'gone/step/.once'], 'new');
+  await run('rm -r /a/gone');
+  for (let i = 0; i < 5; i++)
+    await client.transact({
+      ifTrue: Array.from({ length: 100 }, (_, n) => put(`/filler/${n}`, '')),
+    });
+  await expect
+    .poll(async () => (await run(`${undo} --dry-run`)).errors)
+    .toMatch(/^(?!.*warning).*from the backup: 3 to restore, 1 to revert, 0 to delete, 2 skipped/s);
+  await run(`${undo} --yes`);
+  const files = await client.walk('/a/**').toArray();
+  expect(files.filter((file) => file.text() === 'old').map(({ path }) => path)).toEqual([
+    '/a/checkpoints/own',
+  ]);
+  expect(files).toHaveLength(6);
+});

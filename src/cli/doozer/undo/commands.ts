@@ -29,12 +29,18 @@ export class UndoCommands {
   }
 
   formatForced(): string {
-    const insisting = this.#listInsistingWords(this.#skipsLaterWrites);
+    const insisting = this.#listInsistingWords(this.#skipsLaterWrites ? ['later-writes'] : []);
     return this.#format(...this.#selection.words, ...this.#targetWords, ...insisting);
   }
 
   formatForPaths(paths: readonly string[]): string {
-    return this.#format(...paths, ...this.#targetWords, ...this.#listInsistingWords(false));
+    return this.#format(...paths, ...this.#targetWords, ...this.#listInsistingWords([]));
+  }
+
+  /** A job that is rewound to before its first run loses all of its files, which needs `most-files`. */
+  formatForJobs(paths: readonly string[]): string {
+    const doubt = this.#skipsLaterWrites ? 'later-writes' : 'most-files';
+    return this.#format(...paths, ...this.#targetWords, ...this.#listInsistingWords([doubt]));
   }
 
   /** Without an id, a reversal for all of `/` would also discard every later write in the cluster. */
@@ -50,10 +56,10 @@ export class UndoCommands {
   }
 
   /** Repeats the doubts that this command has lifted, except that the next one asks again. */
-  #listInsistingWords(addsLaterWrites: boolean): string[] {
+  #listInsistingWords(added: readonly string[]): string[] {
     const { force, allow = [] } = this.#context.options;
     if (force) return ['--force'];
-    const names = new Set(addsLaterWrites ? [...allow, 'later-writes'] : allow);
+    const names = new Set([...allow, ...added]);
     return [...names].flatMap((name) => ['--allow', name]);
   }
 

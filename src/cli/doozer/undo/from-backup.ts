@@ -3,13 +3,17 @@ import { ClusterError, type Lineage, must, sameLineage } from '../../../base/ind
 import type { WalkedFile } from '../../../client/index.ts';
 import { comparePaths, type Glob, type Path } from '../../../core/paths/index.ts';
 import { walkResuming } from '../../../operations/files/listing.ts';
-import type { FilePlan } from '../../../operations/undo/plan.ts';
+import { readPreviousBody } from '../../../operations/undo/from-history.ts';
+import { JobRecords } from '../../../operations/undo/job-records.ts';
+import type { FilePlan, PlannedChange } from '../../../operations/undo/plan.ts';
 import type { Selection } from '../../../operations/undo/selection.ts';
 import type { RestoredState, StoredFile } from '../../../server/backup/index.ts';
 import { withProgress } from '../../kit/output/progress.ts';
 import type { PastPoint } from '../../kit/times/restore-point.ts';
 import { readBackup } from '../backup/action.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { type FoundBackup, readWritesSince } from './change-from-backup.ts';
+import type { UndoContext } from './options.ts';
 
 export type BackupContext = CommandContext<{
   readonly backup?: string;
@@ -17,9 +21,7 @@ export type BackupContext = CommandContext<{
 }>;
 
 /** Returns the backup to read for this cluster, or the reason why there is none. */
-export async function findBackup(
-  context: BackupContext,
-): Promise<{ readonly url: string; readonly lineage: Lineage } | string> {
+export async function findBackup(context: BackupContext): Promise<FoundBackup | string> {
   const { admin } = await context.connect();
   const { alarms, backup } = await admin.health();
   if (alarms.some(({ name }) => name === 'backup-conflict'))
@@ -52,11 +54,15 @@ export async function readTargetState(
 }
 
 export async function planFromBackup(
-  context: CommandContext,
+  context: UndoContext,
+  backup: FoundBackup,
   restored: RestoredState,
-  { selectors }: Selection,
+  selection: Selection,
   plan: FilePlan,
 ): Promise<void> {
+  const { selectors } = selection;
+  const jobRecords = new JobRecords(plan, selection);
+  const recordByPath = new Map<string, PlannedChange>();
   const { walkRestoredFiles } = await import('../../../server/backup/index.ts');
   const client = await context.connect();
   const pairFiles = (glob: Glob): AsyncGenerator<FilePair> =>
@@ -69,6 +75,7 @@ export async function planFromBackup(
     for (const selector of selectors) {
       for await (const { current, path, stored } of pairFiles(selector.glob)) {
         count++;
+        jobRecords.notePath(path);
         show(() => `${count} files compared`);
         if (
           stored?.revision === current?.revision ||
@@ -81,8 +88,17 @@ export async function planFromBackup(
             { created: stored.created, isLeased: stored.lease !== 0 },
             stored.body,
           ));
-        plan.add({ path, past, current: await plan.storeCurrent(current) }, false);
+        const file = { path, past, current: await plan.storeCurrent(current) };
+        if (jobRecords.mayProtect(path)) recordByPath.set(path, file);
+        else plan.add(file, false);
       }
+    }
+    // Only a deleted record justifies reading the backup a second time.
+    if (recordByPath.values().some(({ current }) => current === null))
+      await followJobRecords(context, backup, restored.state.revision, selection, jobRecords);
+    for (const path of new Set([...recordByPath.keys(), ...jobRecords.listFollowedPaths()])) {
+      const file = recordByPath.get(path) ?? { path, past: null, current: null };
+      plan.add((await jobRecords.protect(client, file)) ?? file, false);
     }
     for (const { etcdTwins } of plan.unchangedArguments) {
       for (const { glob, matches, prefix } of etcdTwins) {
@@ -95,6 +111,38 @@ export async function planFromBackup(
       }
     }
   });
+}
+
+/** Finds the last values of the deleted records, which a state does not have. */
+async function followJobRecords(
+  context: UndoContext,
+  backup: FoundBackup,
+  revision: number,
+  selection: Selection,
+  jobRecords: JobRecords,
+): Promise<void> {
+  const matches = (path: string): boolean => selection.matches(path) && jobRecords.mayProtect(path);
+  try {
+    await readWritesSince(
+      context,
+      backup,
+      revision,
+      { ...selection, matches },
+      {
+        add: (record, readPrevious) => jobRecords.follow(record, readPrevious),
+        addHistory: async ({ changes }) => {
+          for await (const change of changes)
+            if (matches(change.path))
+              await jobRecords.follow(change, () => readPreviousBody(change));
+        },
+      },
+    );
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    context.printNotice(
+      `doozer: warning: the deleted records of jobs return as they were in that state, so the jobs repeat their later work; the backup lacks the later writes: ${error.message}`,
+    );
+  }
 }
 
 type FilePair = {

@@ -19,6 +19,7 @@ const actions = ['restore', 'revert', 'delete'] as const;
 const shortenedSkips = [
   ['leased', 'with a lease or TTL'],
   ['supervisor', 'of "doozer run"'],
+  ['job', 'records of jobs'],
   ['createdLater', 'that did not exist yet'],
   ['historyGap', 'counters'],
   ['busyFile', 'busy files'],

@@ -18,8 +18,9 @@ export function reportOutcome(
 ): number {
   const changedCount = plan.changes.length - conflicts.length;
   const left = [...conflicts, ...listLeftPaths(plan)];
-  // An undo never covers locks and the records of `doozer run`, which change on every ordinary day.
-  const exemptCount = plan.listSkipped('leased').length + plan.listSkipped('supervisor').length;
+  // An undo never covers locks and the records of `doozer run` and of jobs, which change on every ordinary day.
+  const exemptReasons = ['leased', 'supervisor', 'job'] as const;
+  const exemptCount = exemptReasons.flatMap((reason) => plan.listSkipped(reason)).length;
   const isComplete = left.length === exemptCount;
   const changed = `undone: ${formatFileCount(changedCount)} changed`;
   const [some, none] = isComplete
@@ -43,6 +44,7 @@ function listAdvice(
 ): string[] {
   const changed = [...conflicts, ...listPaths(plan.listSkipped('changedLater'))];
   const records = listPaths(plan.listSkipped('supervisor'));
+  const jobs = plan.listKeptJobs();
   return [
     plan.listSkipped('leased').length > 0 &&
       'an undo never restores or deletes a file with a lease or TTL, because it may be a lock',
@@ -52,6 +54,8 @@ function listAdvice(
       'only a backup has the dropped versions of busy files; name one with --backup, and use --to',
     records.length > 0 &&
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
+    jobs.length > 0 &&
+      `the jobs keep what they have recorded since; to make them repeat that work, run: ${commands.formatForJobs(jobs)}`,
     conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
     changed.length > 0 &&
       `to undo the change to ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,

@@ -123,7 +123,7 @@ async function fillFromBackup(
   }
   const restored = await readTargetState(context, url, lineage, target).catch(explain);
   try {
-    await planFromBackup(context, restored, selection, plan);
+    await planFromBackup(context, { url, lineage }, restored, selection, plan);
     return restored.state.revision;
   } finally {
     await restored.values.close();
