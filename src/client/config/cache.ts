@@ -69,8 +69,12 @@ export class ConfigCache {
       const parsed = files.map((file) => this.#parseFile(file));
       this.#atStart = { cluster, snapshot: { files: parsed, through: 0, origin: 'cache' } };
     } catch (error) {
-      this.#warn(`Cannot use the cache file ${this.file}: ${errorMessage(error)}`);
+      this.warnUnusable(error);
     }
+  }
+
+  warnUnusable(error: unknown): void {
+    this.#warn(`Cannot use the cache file ${this.file}: ${errorMessage(error)}`);
   }
 
   #parseFile(file: unknown): ConfigFile {
@@ -85,7 +89,7 @@ export class ConfigCache {
   }
 
   /** Warns instead of failing, because the program has its value. */
-  async write({ files }: Pick<Snapshot, 'files'>): Promise<void> {
+  async write(files: readonly ConfigFile[]): Promise<void> {
     if (!this.#isWritable) return;
     const encoded = files.map(({ body, path, revision }) => ({
       name: path.slice(this.#ownPath.length),

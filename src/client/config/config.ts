@@ -1,44 +1,11 @@
 // Implements `Namespace.config`.
-import { limits } from '../../base/index.ts';
-import type { EventOptions, WaitOptions } from '../common/index.ts';
-import {
-  bindMethods,
-  captureOptions,
-  checkString,
-  configChangesRules,
-  warnEachTime,
-} from '../common/index.ts';
-import { cancellableIterator } from '../data/index.ts';
-import { withTimeout } from '../transport/index.ts';
-import { areEqualValues } from './equal-values.ts';
-import { ConfigFeed } from './feed.ts';
-import { LiveConfig } from './live-config.ts';
-import { ConfigReader } from './reader.ts';
-import { ConfigReporter } from './reporter.ts';
-import type { Schema } from './schema.ts';
-import { hasSameFiles } from './snapshot.ts';
-import { ConfigSource } from './source.ts';
-import {
-  awaitFirstValue,
-  type ConfigDeps,
-  type ConfigOptions,
-  checkConfigArguments,
-  isFollowing,
-  prepareStart,
-  type StartParts,
-  waitForRevision,
-} from './start.ts';
 
-/** Which version of its configuration a program uses. */
-export type ConfigStatus = {
-  /** The revision at which the document, or the newest file of the directory, was written. 0 without files. */
-  readonly revision: number;
-  /**
-   * False while the stored value is invalid or being validated, during an outage, and after `close`. An outage shows
-   * within a few seconds.
-   */
-  readonly isCurrent: boolean;
-};
+import { checkString, type EventOptions, type WaitOptions } from '../common/index.ts';
+import { openFollower } from './follower.ts';
+import { type ConfigStatus, createHandle } from './handle.ts';
+import { type ConfigDeps, type ConfigOptions, checkConfigArguments } from './options.ts';
+import type { Schema } from './schema.ts';
+import { SingleConfig, singleName } from './single.ts';
 
 /** A document or a directory as a validated object, which is kept current. */
 export type Config<Value> = {
@@ -72,8 +39,6 @@ export type Config<Value> = {
   readonly waitForRevision: (revision: number, options?: WaitOptions) => Promise<Value>;
 };
 
-type ConfigParts<Value> = StartParts & { readonly live: LiveConfig<Value> };
-
 /** Returns the start of an error's message. @throws TypeError */
 function checkConfigPath(path: string): string {
   const action = `Cannot read the configuration ${checkString(path, 'path')}`;
@@ -86,7 +51,7 @@ function checkConfigPath(path: string): string {
 }
 
 /** Resolves with the first value. */
-export function openConfig<Value>(
+export async function openConfig<Value>(
   deps: ConfigDeps,
   path: string,
   schema: Schema<Value>,
@@ -94,123 +59,16 @@ export function openConfig<Value>(
 ): Promise<Config<Value>> {
   const action = checkConfigPath(path);
   const options = checkConfigArguments(action, schema, given);
-  return withTimeout(deps.clock, action, options, (bounds) =>
-    start(deps, { path, schema }, options, bounds),
-  );
-}
-
-/** `bounds` apply to the first read only. */
-async function start<Value>(
-  deps: ConfigDeps,
-  { path, schema }: { readonly path: string; readonly schema: Schema<Value> },
-  options: ConfigOptions,
-  bounds: EventOptions,
-): Promise<Config<Value>> {
-  const { client, clock, prefix } = deps;
-  const { cache, closing, fullPath, nextTurn } = await prepareStart(deps, path, options, bounds);
-  const source = new ConfigSource(path, schema, {
-    nextTurn,
-    // A local read is never older than the listing, and does not fail without a majority.
-    isFile: async (at) =>
-      client
-        .stat(at, { local: true, signal: closing.signal, timeoutMs: limits.configCacheAfterMs })
-        .then(
-          (found) => found?.kind === 'file',
-          () => false,
-        ),
-  });
-  const onError =
-    options.onError ??
-    ((error: Error) => warnEachTime(`${path} keeps its last value: ${error.message}`));
-  const live = new LiveConfig({
+  const follower = await openFollower<Value>(deps, {
+    action,
     path,
-    source,
-    clock,
-    closing,
-    cache,
-    onError,
-    onSettled: () => reporter.onStateChanged(),
+    options,
+    createSubject: (context) => new SingleConfig(context, schema),
   });
-  const reader = new ConfigReader({
-    client,
-    clock,
-    path,
-    glob: source.glob,
-    isOwn: source.isOwn,
-    live,
-    closing,
-    getSettled: () => live.settled,
-    hasSettledOn: (snapshot) => live.settled !== null && hasSameFiles(live.settled, snapshot),
+  const getValue = (): Value => follower.live.values.get(singleName) as Value;
+  const target = Object.defineProperty({} as { readonly value: Value }, 'value', {
+    get: getValue,
+    configurable: true,
   });
-  const feed = new ConfigFeed({ client, prefix, path, source, live, reader, closing });
-  const reporter: ConfigReporter = new ConfigReporter(deps, {
-    path: fullPath,
-    processId: deps.processId,
-    getState: () => live.state,
-    respond: (query) => feed.respond(query),
-  });
-  const parts = { deps, path, cache, closing, live, reader, reporter };
-  void feed.follow();
-  await awaitFirstValue(parts, options);
-  return new OpenConfig(parts);
-}
-
-class OpenConfig<Value> {
-  readonly #parts: ConfigParts<Value>;
-
-  constructor(parts: ConfigParts<Value>) {
-    this.#parts = parts;
-    bindMethods(this, ['changes', 'close', 'waitForRevision']);
-  }
-
-  get value(): Value {
-    return this.#parts.live.current?.value as Value;
-  }
-
-  get error(): Error | null {
-    return this.#parts.live.error;
-  }
-
-  get status(): ConfigStatus {
-    const { live } = this.#parts;
-    return {
-      revision: live.current?.revision ?? 0,
-      isCurrent: isFollowing(this.#parts) && live.error === null,
-    };
-  }
-
-  async waitForRevision(revision: number, options: WaitOptions = {}): Promise<Value> {
-    const { live } = this.#parts;
-    await waitForRevision(this.#parts, revision, options);
-    if (live.error !== null) throw live.error;
-    return this.value;
-  }
-
-  changes(
-    options: EventOptions & { readonly skipEqual?: boolean } = {},
-  ): AsyncIterableIterator<Value, undefined> {
-    const { skipEqual = false, ...bounds } = captureOptions(options, configChangesRules);
-    return cancellableIterator(bounds, ({ signal }) => this.#stream(signal, skipEqual));
-  }
-
-  close(): void {
-    this.#parts.closing.abort();
-  }
-
-  [Symbol.dispose](): void {
-    this.close();
-  }
-
-  async *#stream(signal: AbortSignal, skipsEqual: boolean): AsyncGenerator<Value, undefined> {
-    const { closing, live } = this.#parts;
-    for (let seen: typeof live.current = null; ;) {
-      await live.waiters.waitUntil(() => live.current !== seen, signal);
-      if (signal.aborted) return;
-      if (live.failure !== null) throw live.failure;
-      if (closing.signal.aborted) return;
-      const isSkipped = skipsEqual && seen !== null && areEqualValues(seen.value, this.value);
-      seen = live.current;
-      if (!isSkipped) yield this.value;
-    }
-  }
+  return createHandle(target, follower, { toItem: getValue, getResult: getValue });
 }

@@ -1,16 +1,19 @@
-// Checked configuration that stays current. Start at `openConfig` and `openConfigs`.
+// Checked configuration that stays current. `openConfig` and `openConfigs` each supply a `Subject`, which says what to
+// read and how to parse it. `openFollower` follows it, `LiveValues` keeps its last valid values, and `createHandle`
+// presents them. The values of one transaction change together, and a change costs only its own entries.
 export {
   type AppliedConfig,
   type ApplyConfigOptions,
   applyConfig,
   RejectedConfigError,
 } from './apply.ts';
-export { type Config, type ConfigStatus, openConfig } from './config.ts';
-export { type Configs, openConfigs } from './many/configs.ts';
-export type { ConfigsChange } from './many/live-documents.ts';
+export { type Config, openConfig } from './config.ts';
+export { type Configs, openConfigs } from './configs.ts';
+export type { ConfigStatus } from './handle.ts';
+export type { ConfigsChange } from './live-values.ts';
+export type { ConfigDeps, ConfigOptions } from './options.ts';
 export type { PrivateFiles } from './private-files.ts';
 export { setPromiseGuard } from './promise-guard.ts';
 export { validateJson } from './run-schema.ts';
 export { InvalidValueError, type Schema, separateSchema } from './schema.ts';
-export type { ConfigDeps, ConfigOptions } from './start.ts';
 export { surveyPrograms } from './survey.ts';

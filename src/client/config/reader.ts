@@ -1,14 +1,15 @@
 // The reads that `config` and `configs` make beside their watch: from one node, or up to a revision.
-import { ClusterError, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, type Prng, truncateForMessage } from '../../base/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { ConfigQuery } from '../../protocol/native/index.ts';
 import type { EventOptions, ListOptions, ReadOptions } from '../common/index.ts';
 import type { FileStat, FollowedFiles, WalkedFile } from '../data/index.ts';
 import type { Listing } from '../transport/index.ts';
-import { isRetryable } from '../transport/index.ts';
+import { isRetryable, retryDelayMs } from '../transport/index.ts';
+import type { LiveValues } from './live-values.ts';
 import type { Position, Snapshot } from './snapshot.ts';
-import type { Waiters } from './waiters.ts';
+import type { Entry, Subject } from './subject.ts';
 
 export type ConfigClient = {
   follow(glob: string, options: EventOptions): AsyncIterableIterator<FollowedFiles, undefined>;
@@ -16,35 +17,20 @@ export type ConfigClient = {
   stat(path: string, options: ReadOptions): Promise<FileStat | null>;
 };
 
-/** The validated state of one configuration, or of many documents. */
-export type LiveState = {
-  /** The newest state that has arrived, and the newest whose validation has ended. */
-  readonly latest: Position | null;
-  readonly settled: Position | null;
-  /** True once the program can start. */
-  readonly hasValue: boolean;
-  /** The error that ended the updates, or that prevented a first value. */
-  readonly failure: Error | null;
-  readonly waiters: Waiters;
-  accept(snapshot: Snapshot): void;
-};
+/** The part of `LiveValues` that does not depend on the type of the values. */
+export type LiveState = Omit<LiveValues<unknown>, 'listeners'>;
 
 type ReaderDeps = {
   readonly client: ConfigClient;
   readonly clock: Clock;
+  readonly prng: Prng;
   /** As the program gave it. */
   readonly path: string;
-  readonly glob: string;
-  readonly isOwn: (file: { readonly path: string }) => boolean;
+  readonly subject: Subject<unknown>;
   readonly live: LiveState;
   readonly closing: AbortController;
-  /** Returns the newest state in which this reader's files have been validated. */
-  readonly getSettled: () => Position | null;
-  /** Returns true if the settled state has the same files as `snapshot`. */
-  readonly hasSettledOn: (snapshot: Snapshot) => boolean;
 };
 
-const retryMs = 250;
 /** How long a wait for a revision allows for the event of its write, which usually makes a read unnecessary. */
 const eventWaitMs = 100;
 
@@ -64,22 +50,29 @@ const hasReached = (position: Position | null, revision: number): boolean =>
 
 export class ConfigReader {
   readonly #deps: ReaderDeps;
+  readonly #only: Pick<Entry, 'name' | 'path'> | undefined;
 
-  constructor(deps: ReaderDeps) {
+  constructor(deps: ReaderDeps, only?: Pick<Entry, 'name' | 'path'>) {
     this.#deps = deps;
+    this.#only = only;
+  }
+
+  /** Returns a reader of one document, which does not wait for the others. */
+  narrowTo(entry: Pick<Entry, 'name' | 'path'>): ConfigReader {
+    return new ConfigReader(this.#deps, entry);
   }
 
   /** Reads the connected node's own state, which needs no majority. Retries until `signal` is aborted. */
   async readLocal(atLeast: number, signal: AbortSignal): Promise<Snapshot> {
-    const { client, clock, glob, isOwn } = this.#deps;
-    for (;;) {
+    const { client, clock, prng, subject } = this.#deps;
+    for (let retryCount = 0; ; retryCount++) {
       try {
-        const listing = client.walk(glob, { atLeast, signal });
-        const files = (await listing.toArray()).filter(isOwn);
+        const listing = client.walk(this.#only?.path ?? subject.glob, { atLeast, signal });
+        const files = (await listing.toArray()).filter(subject.isOwn);
         return { files, through: listing.at ?? 0, origin: 'node' };
       } catch (error) {
         if (signal.aborted || !isRetryable(error)) throw error;
-        await pause(clock, retryMs, signal);
+        await pause(clock, retryDelayMs(retryCount, prng), signal);
       }
     }
   }
@@ -100,8 +93,8 @@ export class ConfigReader {
    * @throws ERR_CANCELLED, or the error that ended the updates.
    */
   async catchUp(revision: number, signal?: AbortSignal, patienceMs = eventWaitMs): Promise<void> {
-    const { clock, closing, getSettled, hasSettledOn, live, path } = this.#deps;
-    const isSettled = (): boolean => hasReached(getSettled(), revision);
+    const { clock, closing, live, path } = this.#deps;
+    const isSettled = (): boolean => hasReached(live.getSettled(this.#only?.name), revision);
     if (patienceMs > 0 && !isSettled())
       await live.waiters.waitBriefly(isSettled, clock, patienceMs, signal);
     if (isSettled()) return;
@@ -112,7 +105,8 @@ export class ConfigReader {
       const stored = hasReached(live.latest, revision)
         ? null
         : await this.readLocal(revision, waiting.signal);
-      const isDone = (): boolean => isSettled() || (stored !== null && hasSettledOn(stored));
+      const isDone = (): boolean =>
+        isSettled() || (stored !== null && live.hasSettledOn(stored.files, this.#only?.name));
       if (!(await live.waiters.waitUntil(isDone, waiting.signal)))
         throw toEndError(path, waiting.signal);
     } catch (error) {
@@ -125,8 +119,8 @@ export class ConfigReader {
 
   /** Like `catchUp`, within the time of a probe. An offer follows no write, so no event is due. */
   async catchUpForProbe({ isOffer, revision, waitMs }: ConfigQuery): Promise<void> {
-    const { clock, getSettled, live } = this.#deps;
-    const isSettled = (): boolean => hasReached(getSettled(), revision);
+    const { clock, live } = this.#deps;
+    const isSettled = (): boolean => hasReached(live.getSettled(this.#only?.name), revision);
     if (!isOffer && !isSettled())
       await live.waiters.waitBriefly(isSettled, clock, Math.min(eventWaitMs, waitMs / 4));
     if (isSettled()) return;

@@ -15,9 +15,6 @@ type ZodSchema = {
   readonly safeParseAsync?: (input: unknown) => Promise<{ data?: unknown; error?: Result }>;
 };
 
-export const describeStall = (ms: number): string =>
-  `the schema has not finished after ${ms / 1000} s; check its asynchronous steps`;
-
 /** A promise that the schema abandons cannot end the program. @throws what the schema throws. */
 export const runSchema = <Value>(
   schema: Schema<Value>,

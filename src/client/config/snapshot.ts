@@ -1,5 +1,3 @@
-import { sameBytes } from '../../base/index.ts';
-
 export type ConfigFile = {
   readonly path: string;
   readonly body: Uint8Array;
@@ -20,14 +18,5 @@ export type Snapshot = {
 export type Position = Pick<Snapshot, 'origin' | 'through'>;
 
 /** Returns the revision of the newest file, which is the same in every program that has these files. */
-export const findRevision = (files: readonly ConfigFile[]): number =>
+export const findRevision = (files: readonly { readonly revision: number }[]): number =>
   files.reduce((newest, { revision }) => Math.max(newest, revision), 0);
-
-export function hasSameFiles(a: Snapshot, b: Snapshot): boolean {
-  if (a.files.length !== b.files.length) return false;
-  const byPath = new Map(a.files.map((file) => [file.path, file]));
-  return b.files.every(({ body, path, revision }) => {
-    const other = byPath.get(path);
-    return other?.revision === revision && sameBytes(other.body, body);
-  });
-}

@@ -16,15 +16,11 @@ import type { ConfigFile } from './snapshot.ts';
 import type { NextTurn } from './turns.ts';
 import { listUnread, nestNames } from './unread.ts';
 
-type SourceDeps = {
-  readonly nextTurn: NextTurn;
-  readonly isFile: (path: string) => Promise<boolean>;
-};
-
 type ParseOptions = {
+  readonly nextTurn: NextTurn;
   /** True if the last files were a document, whose absence is then an error. */
-  readonly wasDocument: boolean;
-  readonly onWarning: (message: string) => void;
+  readonly wasDocument?: boolean | undefined;
+  readonly onWarning?: (message: string) => void;
 };
 
 const problemLinesMax = 5;
@@ -51,14 +47,15 @@ export class ConfigSource<Value> {
   /** `null` if the path can only be a directory. Otherwise it may be either. */
   readonly #format: DocumentFormat | null;
   readonly #schema: Schema<Value>;
-  readonly #deps: SourceDeps;
+  readonly #isFile: ((path: string) => Promise<boolean>) | undefined;
   readonly #parser = new DocumentParser();
 
-  constructor(path: string, schema: Schema<Value>, deps: SourceDeps) {
+  /** `isFile` tells a missing directory from a file in its place. */
+  constructor(path: string, schema: Schema<Value>, isFile?: (path: string) => Promise<boolean>) {
     this.#path = path.replace(/\/$/, '');
     this.#format = formatOfDocument(path);
     this.#schema = schema;
-    this.#deps = deps;
+    this.#isFile = isFile;
     this.glob = this.#format === null ? `${this.#path}/**` : `${this.#path}**`;
   }
 
@@ -73,18 +70,19 @@ export class ConfigSource<Value> {
   /** @throws InvalidValueError, or what the schema throws. */
   async parse(
     files: readonly ConfigFile[],
-    { onWarning, wasDocument }: ParseOptions,
+    { nextTurn, onWarning, wasDocument }: ParseOptions,
   ): Promise<Value> {
-    const [path, format, { isFile, nextTurn }] = [this.#path, this.#format, this.#deps];
+    const [path, format] = [this.#path, this.#format];
     const body = this.findDocument(files)?.body;
     if (format !== null && body !== undefined)
       return validateDocument(this.#schema, { path, body, format }, this.#parser, nextTurn);
     if (files.length === 0 && wasDocument)
       throw this.#reject('the document was deleted, or is no longer readable');
-    if (files.length === 0 && format !== null) return this.#parseMissingDocument(onWarning);
+    if (files.length === 0 && format !== null)
+      return this.#parseMissingDocument(nextTurn, onWarning);
     if (files.length > limits.configFilesMax)
       throw this.#reject(`it has more than ${limits.configFilesMax} files; use follow instead`);
-    if (body !== undefined || (files.length === 0 && (await isFile(path || '/')))) {
+    if (body !== undefined || (files.length === 0 && (await this.#isFile?.(path || '/')))) {
       throw this.#reject(
         `it is a file, not a directory; for a document, use a name that ends in ${documentEndings}`,
       );
@@ -93,8 +91,11 @@ export class ConfigSource<Value> {
   }
 
   /** Returns the settings in valid files that the schema does not read, or `undefined` if that is unknown. */
-  listUnread(files: readonly ConfigFile[]): Promise<UnreadSetting[] | undefined> {
-    const [path, format, { nextTurn }] = [this.#path, this.#format, this.#deps];
+  listUnread(
+    files: readonly ConfigFile[],
+    nextTurn: NextTurn,
+  ): Promise<UnreadSetting[] | undefined> {
+    const [path, format] = [this.#path, this.#format];
     const body = this.findDocument(files)?.body;
     const readSettings = (): Promise<object> =>
       format !== null && body !== undefined
@@ -105,10 +106,12 @@ export class ConfigSource<Value> {
   }
 
   /** A document that does not exist yet is like an empty directory, which may have the same name, or else like `{}`. */
-  async #parseMissingDocument(onWarning: ParseOptions['onWarning']): Promise<Value> {
+  async #parseMissingDocument(
+    nextTurn: NextTurn,
+    onWarning: ParseOptions['onWarning'],
+  ): Promise<Value> {
     const path = this.#path;
     const advice = `create it with: ${formatShellCommand(['doozer', 'config', 'apply', path, 'FILE'])}`;
-    const { nextTurn } = this.#deps;
     const empty = { path, body: utf8('{}'), format: 'json' } as const;
     const parsing =
       (await findDeclaredTypes(this.#schema)) === null
@@ -119,7 +122,7 @@ export class ConfigSource<Value> {
       const missing = { path, message: `the document does not exist; ${advice}` };
       throw new InvalidValueError([missing, ...error.issues]);
     });
-    onWarning(`${path} does not exist, so the schema's defaults apply; ${advice}`);
+    onWarning?.(`${path} does not exist, so the schema's defaults apply; ${advice}`);
     return value;
   }
 

@@ -154,7 +154,7 @@ test('rejects a directory with too many files', async () => {
   const files = Array.from({ length: limits.configFilesMax + 1 }, (_, i) => ({
     path: `/many/${i}`,
   }));
-  const opening = new ConfigSource('/many', z.unknown(), {}).parse(files, {});
+  const opening = new ConfigSource('/many', z.unknown()).parse(files, {});
   await expect(opening).rejects.toThrow('at /many: it has more than 20000 files');
 });
 
@@ -162,7 +162,7 @@ test('a reason about a large directory hides what it quotes instead of searching
   const body = Buffer.alloc(100);
   const files = Array.from({ length: 1000 }, (_, i) => ({ path: `/large/${i}`, body }));
   const error = new InvalidValueError([{ path: '/large', message: 'invalid: {"a":"hunter2"}' }]);
-  const problem = new ConfigSource('/large', z.unknown(), {}).describeProblem(error, files);
+  const problem = new ConfigSource('/large', z.unknown()).describeProblem(error, files);
   expect(problem).toBe('invalid: (hidden)');
 });
 

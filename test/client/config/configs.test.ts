@@ -4,13 +4,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { limits, utf8 } from '../../../src/base/index.ts';
-import { DocumentSchema } from '../../../src/client/config/many/document-schema.ts';
-import { LiveDocuments } from '../../../src/client/config/many/live-documents.ts';
 import { del, InvalidValueError, put, RejectedConfigError } from '../../../src/client/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
 import { until } from '../../support/until.ts';
 import { collectWarnings } from '../warnings.ts';
+import { createLiveDocuments } from './live-documents.ts';
 
 const nodes = new TestNodes();
 let daemon;
@@ -170,26 +168,20 @@ describe('configs', () => {
   describe('beyond the limit', () => {
     const toFile = (name) => ({ path: `/${name}.yaml`, body: utf8('perSecond: 1'), revision: 1 });
     async function start(names) {
-      const live = new LiveDocuments({
-        schema: new DocumentSchema('/*.yaml', schema, async () => {}, new FakeClock()),
-        closing: new AbortController(),
-        documentsMax: 2,
-        listCached: () => [],
-        onSettled: () => {},
-      });
+      const { change, live } = createLiveDocuments('/*.yaml', schema, 2);
       live.accept({ files: names.map(toFile), through: 1, origin: 'cluster' });
-      await live.waiters.waitUntil(() => live.hasValue);
-      return live;
+      await live.waiters.waitUntil(() => live.isStarted);
+      return { apply: change, live };
     }
 
     test('the start fails', async () => {
-      expect((await start(['a', 'b', 'c'])).failure.message).toContain('up to 2 documents');
+      expect((await start(['a', 'b', 'c'])).live.failure.message).toContain('up to 2 documents');
     });
 
     test('a new document is invalid until another is deleted', async () => {
-      const live = await start(['a', 'b']);
+      const { apply, live } = await start(['a', 'b']);
       const change = (path, file, through) => {
-        live.acceptChanges([{ path, file }], through);
+        apply([{ path, file }], through);
         return live.waiters.waitUntil(() => live.settled.through === through);
       };
       await change('/c.yaml', toFile('c'), 2);

@@ -2,15 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { limits, utf8 } from '../../../src/base/index.ts';
-import { LiveConfig } from '../../../src/client/config/live-config.ts';
-import { DocumentSchema } from '../../../src/client/config/many/document-schema.ts';
-import { LiveDocuments } from '../../../src/client/config/many/live-documents.ts';
-import { ConfigSource } from '../../../src/client/config/source.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
 import { until } from '../../support/until.ts';
-import { collectWarnings } from '../warnings.ts';
+import { createLiveDocuments } from './live-documents.ts';
 
-const nextTurn = async () => {};
 const toFile = (name, n, revision) => ({
   path: `/${name}.json`,
   body: utf8(`{"n":${n}}`),
@@ -43,20 +37,13 @@ async function wait(clock, ms) {
 describe('configs', () => {
   function start(numbers) {
     const { schema, ...steps } = createSchema();
-    const [clock, errors] = [new FakeClock(), []];
-    const live = new LiveDocuments({
-      schema: new DocumentSchema('/*.json', schema, nextTurn, clock),
-      closing: new AbortController(),
-      documentsMax: 10,
-      listCached: () => [],
-      onSettled: (found) => void errors.push(...found.map(({ message }) => message)),
-    });
+    const { change: apply, clock, errors, live } = createLiveDocuments('/*.json', schema, 10);
     let through = 1;
     const toFiles = (some) => Object.entries(some).map(([name, n]) => toFile(name, n, through));
     live.accept({ files: toFiles(numbers), through, origin: 'cluster' });
     const change = (some) => {
       through++;
-      live.acceptChanges(
+      apply(
         toFiles(some).map((file) => ({ path: file.path, file })),
         through,
       );
@@ -69,7 +56,7 @@ describe('configs', () => {
     const { clock, entered, errors, live, read, release } = start({ a: 1, b: 100 });
     await entered(100);
     await wait(clock, limits.configStartStallMs + 500);
-    expect([live.hasValue, read()]).toEqual([true, { a: 1 }]);
+    expect([live.isStarted, read()]).toEqual([true, { a: 1 }]);
     expect(errors).toEqual([expect.stringMatching(/b\.json.*has not finished after 1 s/s)]);
     await release(100);
     await expect.poll(read).toEqual({ a: 1, b: 100 });
@@ -80,14 +67,14 @@ describe('configs', () => {
     const { clock, entered, live, read, release } = start({ a: 100 });
     await entered(100);
     await wait(clock, 4000);
-    expect(live.hasValue).toBe(false);
+    expect(live.isStarted).toBe(false);
     await release(100);
     await expect.poll(read).toEqual({ a: 100 });
   });
 
   test('a slow document delays only its transaction, and later changes of those documents', async () => {
     const { change, live, read, release } = start({ a: 1, b: 1, c: 1, d: 1 });
-    await until(() => live.hasValue);
+    await until(() => live.isStarted);
     change({ a: 100, b: 2 });
     change({ b: 3, c: 3 });
     change({ d: 4 });
@@ -100,7 +87,7 @@ describe('configs', () => {
 
   test('a document that stalls is invalid, and its late result replaces no newer one', async () => {
     const { change, clock, entered, errors, live, read, release } = start({ a: 1, b: 1 });
-    await until(() => live.hasValue);
+    await until(() => live.isStarted);
     change({ a: 100, b: 2 });
     await entered(100);
     await wait(clock, limits.configValidationStallMs + 500);
@@ -123,27 +110,4 @@ describe('configs', () => {
     await until(() => live.errors.size === 2);
     expect(read()).toEqual({ b: 1 });
   });
-});
-
-test('config warns of a validation that stalls, and takes the next value', async () => {
-  const [clock, warnings] = [new FakeClock(), collectWarnings()];
-  const { entered, schema } = createSchema();
-  const live = new LiveConfig({
-    path: '/a.json',
-    source: new ConfigSource('/a.json', schema, { nextTurn, isFile: async () => true }),
-    clock,
-    closing: new AbortController(),
-    cache: null,
-    onError: () => {},
-    onSettled: () => {},
-  });
-  const store = (n) => live.accept({ files: [toFile('a', n, n)], through: n, origin: 'cluster' });
-  store(1);
-  await until(() => live.hasValue);
-  store(100);
-  await entered(100);
-  await wait(clock, limits.configValidationStallMs);
-  await until(() => warnings.some((text) => text.includes('has not finished after 10 s')));
-  store(2);
-  await expect.poll(() => [live.current.value, live.error]).toEqual([{ n: 2 }, null]);
 });

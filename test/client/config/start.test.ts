@@ -70,7 +70,7 @@ test('the cache is private, and serves a start with an invalid, deleted or unrea
       { workers: 3 },
       { revision, isCurrent: false },
     ]);
-    expect(errors).toEqual([restarted.error]);
+    await expect.poll(() => errors).toEqual([restarted.error]);
     expect(warnings.at(-1)).toBe(
       `/cached.yaml is invalid, so the program starts from ${cacheFile}`,
     );

@@ -1,6 +1,6 @@
 // Tells validations that take long, such as that of a large document, from those that have stalled.
-import type { Clock } from '../../../io/interfaces/index.ts';
-import type { NextTurn } from '../turns.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
+import type { NextTurn } from './turns.ts';
 
 /** A stall is counted in checks, so that a blocked or suspended process does not cause one. */
 const checkMs = 500;
