@@ -5,11 +5,11 @@ import { pathToFileURL } from 'node:url';
 import type * as library from '../../src/client/connect/index.ts';
 
 export const latestRelease = {
-  version: '0.10.0',
+  version: '0.11.0',
   /** Also the name of its directory in test/released. */
-  commit: '32b72b9',
+  commit: 'b94cdcd',
   /** The latest behaviour version that it knows. */
-  behaviourVersion: 8,
+  behaviourVersion: 9,
 } as const;
 
 /**

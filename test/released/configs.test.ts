@@ -1,10 +1,8 @@
 // @slow
-// `configs` with a node and with the commands of the latest release, which know no glob.
+// `configs` with a node and with the commands of the latest release.
 import { expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { collectWarnings } from '../client/warnings.ts';
-import { until } from '../support/until.ts';
 import { Sandbox } from './support.ts';
 
 const schema = z.object({ perSecond: z.number().positive('must be positive') });
@@ -18,19 +16,16 @@ async function start(version) {
   return { sandbox, client: await sandbox.client(address) };
 }
 
-it('follows the documents through a node of the latest release, and claims no check', async () => {
-  const { client, sandbox } = await start('released');
-  const warnings = collectWarnings();
+it('checks and follows the documents through a node of the latest release', async () => {
+  const { client } = await start('released');
   using tenants = await client.configs('/tenants/*.yaml', schema);
-  await until(() => warnings.some((text) => text.includes('checks no change of /tenants/*.yaml')));
+  await client.nop();
+  await expect(client.applyConfig('/tenants/a.yaml', 'perSecond: 0')).rejects.toThrow(
+    'must be positive',
+  );
   const { programs, revision } = await client.applyConfig('/tenants/a.yaml', 'perSecond: 1');
   await tenants.waitForRevision(revision);
-  expect([programs, tenants.get('a')]).toEqual([[], { perSecond: 1 }]);
-  const line = 'doozer config set /tenants/a.yaml perSecond 2 --min-programs 1';
-  expect(await sandbox.run('current', line)).toMatchObject({
-    code: 1,
-    err: expect.stringContaining('0 programs responded'),
-  });
+  expect([programs.length, tenants.get('a')]).toEqual([1, { perSecond: 1 }]);
 });
 
 it('checks the changes that the commands of the latest release make', async () => {

@@ -20,6 +20,7 @@ import { checks as checksOf080 } from './samples-0.8.ts';
 import { checks as agentChecksOf080 } from './samples-0.8-agents.ts';
 import { checks as checksOf090 } from './samples-0.9.ts';
 import { checks as checksOf0100 } from './samples-0.10.ts';
+import { checks as checksOf0110 } from './samples-0.11.ts';
 import { connectReleased, Sandbox } from './support.ts';
 
 const allChecks = [
@@ -34,13 +35,14 @@ const allChecks = [
   ...agentChecksOf080,
   ...checksOf090,
   ...checksOf0100,
+  ...checksOf0110,
 ];
 const checkOptions = ['title', 'since', 'needs', 'programs', 'env', 'isMain', 'isSlow', 'run'];
 for (const check of allChecks) rejectUnknownOptions(check, checkOptions);
 
 /** From 0.4.0, these are in `large-folders.tgz`. */
 const large = [
-  ...['full', 'lone', 'upgraded', 'large', 'changes', 'rejoined', 'lost', 'gaps', 'quotas'],
+  ...['full', 'lone', 'upgraded', 'large', 'changes', 'rejoined', 'lost', 'gaps', 'quotas', 'jobs'],
   ...['mirror', 'mirror-source', 'cut-over-source', 'expected-large-etcd.json'],
   ...['first.etcd', 'second.etcd', 'restored.etcd', 'importing.etcd'],
 ];
@@ -124,7 +126,7 @@ it('a cluster of the latest release that never ran finish-upgrade is upgraded no
   onTestFinished(() => released.close());
   await eventually(async () => expect((await released.admin.health()).upgradeWaits).toBe(true));
 
-  await upgrade.run();
+  await upgrade.run({ isUnfinished: true });
   const isStored = (file) => isStable(file) && !file.startsWith('/upgrade/');
   for (const address of addresses)
     await sandbox.expectFiles(await sandbox.client(address), 'released', isStored);

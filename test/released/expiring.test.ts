@@ -24,9 +24,9 @@ it("is temporary to the latest release's commands", async () => {
   await client.set('/app/brief', 'x', { ttl: '30d' });
   await client.set('/app/permanent', 'y');
   const { lease } = await client.get('/app/brief');
-  expect(JSON.parse((await run('stat /app/brief --json')).out).lease).not.toBe(0);
+  expect(JSON.parse((await run('stat /app/brief --json')).out).leftMs).toBeGreaterThan(0);
   expect(JSON.parse((await run('export /app')).out)).toEqual({ permanent: 'y' });
-  expect((await run('cp /app/brief /copy')).err).toContain('will not expire');
+  expect((await run('cp /app/brief /copy')).err).toContain('--allow permanent-copy');
 
   for (const line of ['touch /app/brief', 'mv /app /moved'])
     expect(await run(line)).toMatchObject({ code: 0 });

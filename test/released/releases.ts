@@ -13,6 +13,7 @@ export const releases = [
   { version: '0.7.0', commit: 'e07c41b' },
   { version: '0.8.0', commit: '9fe379f' },
   { version: '0.9.0', commit: '5074354' },
+  { version: '0.10.0', commit: '32b72b9' },
   latestRelease,
 ];
 

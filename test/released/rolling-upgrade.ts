@@ -7,8 +7,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { latestRelease } from '../../firedrills/support/released.ts';
 import { newestVersion } from '../../src/core/tree/index.ts';
+import { rejectUnknownOptions } from '../support/options.ts';
 import { eventually } from '../support/until.ts';
 import { connectReleased, patienceMs } from './support.ts';
+
+const writesWithTtl = [
+  (client, path) => client.count(path, 1, { ttl: '1h' }),
+  (client, path) => client.countInWindow(path, 1, { ttl: '1h' }),
+  (client, path) => client.set(path, '', { ifAbsent: true, ttl: '1h' }),
+];
 
 /** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */
 async function startProgram(installed, addresses, secret) {
@@ -40,7 +47,7 @@ async function startProgram(installed, addresses, secret) {
     await running;
     return { written, watched, isLockLost: lock.isLost };
   };
-  return { written, stop, getFailure: () => failure, close: () => client.close() };
+  return { client, written, stop, getFailure: () => failure, close: () => client.close() };
 }
 
 /** Three nodes that run the latest release at first. `line` returns the command line of a node. */
@@ -90,8 +97,13 @@ export class RollingUpgrade {
     });
   }
 
-  /** Upgrades each node under the released library's requests, and rolls one back in between. */
-  async run() {
+  /**
+   * Upgrades each node under the released library's requests, and rolls one back in between.
+   * `isUnfinished` is true for a cluster below behaviour version 9.
+   */
+  async run(options = {}) {
+    rejectUnknownOptions(options, ['isUnfinished']);
+    let { isUnfinished = false } = options;
     const [sandbox, addresses] = [this.#sandbox, this.#addresses];
     await Promise.all(addresses.map((address) => sandbox.client(address)));
     const { members } = await this.healthy();
@@ -111,10 +123,17 @@ export class RollingUpgrade {
         Array.from({ length: 70 }, (_, n) => client.set(`/upgrade/files/${n}`, 'x')),
       );
       const counter = `/upgrade/hits/${await client.revision()}`;
-      await client.count(counter, 1, { ttl: '1h' });
-      await client.set(`${counter}-key`, '', { ifAbsent: true, ttl: '1h' });
-      for (const path of [counter, `${counter}-key`])
-        expect((await client.get(path)).lease).toBeGreaterThan(0);
+      if (isUnfinished) {
+        for (const write of writesWithTtl)
+          await expect(write(client, counter)).rejects.toThrow('"doozer finish-upgrade"');
+        expect(await client.get(counter)).toBeNull();
+      }
+      // Until the upgrade is finished, only the released library can write them, with a lease.
+      const writer = isUnfinished ? program.client : client;
+      for (const [n, write] of writesWithTtl.entries()) {
+        await write(writer, `${counter}-${n}`);
+        expect((await client.get(`${counter}-${n}`)).lease).toBeGreaterThan(0);
+      }
       await client.close();
       const count = program.written.length;
       await eventually(() => {
@@ -134,8 +153,11 @@ export class RollingUpgrade {
     for (const version of ['released', 'current']) await restart(first, version);
     if (hasNewRules) expect((await this.doozer('finish-upgrade')).code).toBe(2);
     await restart(leader, 'current');
-    await eventually(async () => expect((await this.healthy()).upgradeWaits).toBe(hasNewRules));
+    await eventually(async () =>
+      expect((await this.healthy()).upgradeWaits).toBe(hasNewRules || isUnfinished),
+    );
     expect(await this.doozer('finish-upgrade')).toMatchObject({ code: 0 });
+    isUnfinished = false;
     await progress(leader);
     expect((await this.healthy()).upgradeWaits).toBe(false);
 

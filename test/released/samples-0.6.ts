@@ -83,6 +83,7 @@ sample(
       '0.8.0': 1345,
       '0.9.0': 1293,
       '0.10.0': 1317,
+      '0.11.0': 1287,
     }[sandbox.version];
     expect(await client.admin.status()).toMatchObject({ commitIndex });
   },

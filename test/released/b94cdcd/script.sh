@@ -1,5 +1,5 @@
 #!/bin/sh
-# A script that follows the guides of 0.10.0. Change it only for a deliberate break.
+# A script that follows the guides of 0.11.0. Change it only for a deliberate break.
 # DOOZER_URI names a cluster, whose node has the address ADDRESS and the secret SECRET.
 set -eu
 exec </dev/null
@@ -34,8 +34,10 @@ doozer cp -r /site /test
 doozer mv /test/odd /archive/
 prints '-@ text' doozer cat /archive/odd
 prints colour doozer ls /test
-doozer put /maintenance on --ttl 10m
-prints true field 'lease > 0' doozer cat --json /maintenance
+doozer put /maintenance on --ttl 7d
+prints true field 'leftMs > 0' doozer stat --json /maintenance
+doozer put /maintenance off
+prints off doozer cat /maintenance
 
 # command-line.md: deleting, the history and undo
 doozer rm -r /test
@@ -99,6 +101,8 @@ url=http://$ADDRESS/v1/tree
 http() { curl -fsS --noproxy '*' -H "Authorization: Bearer $SECRET" "$@"; }
 echo hello | http -T- "$url/welcome"
 prints hello http "$url/welcome"
+http -X PUT -d sale "$url/banner?ttl=7d"
+prints true field 'leftMs > 0' doozer stat --json /banner
 prints colour,odd field names http "$url/site/"
 lock="$url/lock/http?length=5m"
 revision=$(field revision http -X PUT -d host -H 'If-None-Match: *' "$lock")

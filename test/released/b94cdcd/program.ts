@@ -1,8 +1,17 @@
-// A program that follows the guides of 0.10.0. Change it only for a deliberate break.
+// A program that follows the guides of 0.11.0. Change it only for a deliberate break.
 // DOOZER_URI names a cluster with a secret.
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, connect, del, encodeName, type Leadership, put, when } from 'doozer';
+import {
+  ClusterError,
+  connect,
+  del,
+  encodeName,
+  type Leadership,
+  put,
+  RejectedConfigError,
+  when,
+} from 'doozer';
 import { startCluster, startNode } from 'doozer/node';
 import { z } from 'zod';
 
@@ -22,7 +31,7 @@ await assert.rejects(
 );
 const missing = await client.get('/maintenance');
 await client.set('/maintenance', 'on', { ifRevision: missing?.revision ?? 0, ttl: '10m' });
-assert.notEqual((await client.get('/maintenance'))?.lease, 0);
+assert(((await client.get('/maintenance'))?.leftMs ?? 0) > 0);
 await client.delete('/maintenance');
 assert.equal(await client.get('/maintenance'), null);
 
@@ -73,6 +82,18 @@ const wash = await client.createNumbered('/queue/', 'wash');
 assert(wash.path < (await client.createNumbered('/queue/', 'dry')).path);
 await client.count('/visits', 2);
 assert.equal((await client.count('/visits', 3)).value, 5);
+
+// client.md: idempotency keys and rate limits
+const order = () =>
+  client.transact({
+    compares: [when.absent('/seen/81')],
+    ifTrue: [put('/seen/81', '', { ttl: '7d' }), put('/orders/81', '3 apples')],
+  });
+assert.deepEqual([(await order()).succeeded, (await order()).succeeded], [true, false]);
+assert.equal(Math.round(((await client.get('/seen/81'))?.leftMs ?? 0) / 86_400_000), 7);
+await assert.rejects(client.set('/seen/81', '', { ifAbsent: true, ttl: '7d' }), {
+  code: 'ERR_REV_MISMATCH',
+});
 const { value, leftMs } = await client.countInWindow('/hits/ann', 1, { ttl: '1h' });
 assert(value === 1 && leftMs <= 3_600_000);
 
@@ -129,6 +150,44 @@ await client.lead('/election/mail', '10.0.0.1:25', work, { signal: stopping.sign
 assert.equal((await client.get('/mail/checked'))?.text(), 'yes');
 assert.equal(await other.leader('/election/mail'), null);
 
+// jobs.md
+const scheduled = new AbortController();
+const dues: Date[] = [];
+await client.schedule(
+  '/jobs/invoices',
+  '* * * * * *',
+  async ({ due }) => {
+    if (dues.push(due) === 2) scheduled.abort();
+  },
+  { timeZone: 'Europe/Berlin', catchUp: 'all', signal: scheduled.signal, ...long },
+);
+assert.equal(Number(dues[1]) - Number(dues[0]), 1000);
+
+let migrations = 0;
+const migrate = async () => {
+  migrations++;
+};
+await Promise.all([client, other].map((one) => one.once('/migrations/42', migrate, long)));
+assert.equal(migrations, 1);
+
+await client.set('/customers/acme', '');
+for (const expected of [1, 2]) {
+  const sharing = new AbortController();
+  let saved = '';
+  await client.share(
+    '/jobs/webhooks',
+    { each: '/customers/*' },
+    async (shard) => {
+      const offset = Number(shard.checkpoint?.text() ?? 0) + 1;
+      await shard.save(String(offset));
+      saved = `${shard.name} ${offset}`;
+      sharing.abort();
+    },
+    { signal: sharing.signal, ...long },
+  );
+  assert.equal(saved, `acme ${expected}`);
+}
+
 // config.md
 await client.set('/config/shop.yaml', 'db:\n  port: 5432 # the default\n');
 const config = await client.config(
@@ -139,6 +198,20 @@ const port: number = config.value.db.port;
 assert.equal(port, 5432);
 await other.set('/config/shop.yaml', 'db: {port: 6432}');
 for await (const { db } of config.changes()) if (db.port === 6432) break;
+
+// config.md: many documents
+const tenants = await client.configs(
+  '/tenants/*.yaml',
+  z.object({ perSecond: z.number().positive() }),
+  { onError: () => {} },
+);
+const { revision } = await client.applyConfig('/tenants/acme.yaml', 'perSecond: 50');
+await tenants.waitForRevision(revision);
+const perSecond: number | undefined = tenants.get('acme')?.perSecond;
+assert.equal(perSecond, 50);
+await assert.rejects(client.applyConfig('/tenants/acme.yaml', 'perSecond: 0'), RejectedConfigError);
+await tenants.waitForRevision(await other.set('/tenants/acme.yaml', 'perSecond: 0'));
+assert.deepEqual([tenants.get('acme'), [...tenants.errors.keys()]], [{ perSecond: 50 }, ['acme']]);
 
 // keys.md
 const invoices = client.keys('invoices', { form: 'short', start: 10_001 });
