@@ -100,7 +100,6 @@ export {
   type RevertRecord,
   type RevertReport,
   type Reverts,
-  revertReportVersion,
   type StartsReport,
 } from './peer/starts.ts';
 export { Reader } from './reader.ts';

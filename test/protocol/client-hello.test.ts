@@ -55,8 +55,8 @@ describe('native hellos', () => {
   });
 
   test('says what to do about a node that is too old', () => {
-    const hello = encodeServerHello({ ...welcome, version: 16 });
-    expect(captureError(() => decodeServerHello(hello))).toMatch(/too old.*to 0\.10\.0 first/);
+    const hello = encodeServerHello({ ...welcome, version: 17 });
+    expect(captureError(() => decodeServerHello(hello))).toMatch(/too old.*to 0\.11\.0 first/);
   });
 
   test('rejects a message that is not a hello', () => {

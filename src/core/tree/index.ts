@@ -218,6 +218,7 @@ export {
   leaseReserveVersion,
   newestVersion,
   oldestServedVersion,
+  previousReleaseVersion,
   sessionsVersion,
 } from './types.ts';
 export {

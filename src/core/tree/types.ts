@@ -260,6 +260,8 @@ export const expiringFilesVersion = 9;
 export const soleWriteVersion = 9;
 /** Earlier behaviour versions are only replayed. A cluster raises itself to this one. */
 export const oldestServedVersion = 8;
+/** The highest behaviour version of the previous release, so every peer and replica supports it. */
+export const previousReleaseVersion = 9;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 9;
 

@@ -13,14 +13,9 @@ export type PeerEvents = {
   readonly onLinkClosed: (peer: NodeId) => void;
   /**
    * Returns the handshake report to send to `peer` on a new link, before any frame. `isLinkedElsewhere`
-   * is true if a link to that peer already exists at another address. `peerVersion` is the newest
-   * protocol version that the peer supports.
+   * is true if a link to that peer already exists at another address.
    */
-  readonly createHandshakeReport: (
-    peer: NodeId,
-    isLinkedElsewhere: boolean,
-    peerVersion: number,
-  ) => Uint8Array;
+  readonly createHandshakeReport: (peer: NodeId, isLinkedElsewhere: boolean) => Uint8Array;
   /**
    * Handles the handshake report from `peer` at `address`. Returns a reason to reject the link, or
    * `null` to accept it.

@@ -14,7 +14,6 @@ import {
   record,
   revision,
   signed,
-  type TrailingMsgpackCodec,
   text,
   unpack,
   whole,
@@ -51,11 +50,8 @@ import {
 const read = { tag: whole, at: revision };
 const ageMs = orNull(whole);
 const isGone = optional(flag);
-/** The node's estimate of the cluster time, if a file in the reply has an expiry. From version 18. */
-const clusterMs: TrailingMsgpackCodec<number | undefined> = {
-  ...optional(whole),
-  isOmitted: (value, to) => value === undefined || to.version < 18,
-};
+/** The node's estimate of the cluster time, if a file in the reply has an expiry. */
+const clusterMs = optional(whole);
 
 const tag = whole;
 

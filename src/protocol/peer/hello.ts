@@ -1,4 +1,4 @@
-import { oldestServedVersion } from '../../core/tree/index.ts';
+import { previousReleaseVersion } from '../../core/tree/index.ts';
 import {
   type BinaryCodec,
   bootNumber,
@@ -18,11 +18,11 @@ import { proofBytes } from './proof.ts';
  * Versions of the peer protocol. A link uses the newest version that both ends support. A node does
  * not offer versions that are too old for its cluster's behaviour version.
  */
-export const peerProtocol = { newest: 12, oldest: 11 } as const;
+export const peerProtocol = { newest: 12, oldest: 12 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number =>
-  behaviourVersion > oldestServedVersion ? peerProtocol.newest : peerProtocol.oldest;
+  behaviourVersion > previousReleaseVersion ? peerProtocol.newest : peerProtocol.oldest;
 
 const nonce: BinaryCodec<Uint8Array> = {
   write: shortBytes.write,

@@ -45,6 +45,23 @@ const startOrNull: BinaryCodec<NodeStart | null> = {
   read: (from) => starts.read(from)[0] ?? null,
 };
 
+/** What a node knows of the reverts that may have made its cluster lose acknowledged entries. */
+const reverts = record({
+  /** Rises whenever a node detects one. It is 0 if there has been none. */
+  count: whole,
+  /** The entries up to this position were not affected by the latest ones. */
+  after: position,
+});
+export type Reverts = ReturnType<typeof reverts.read>;
+
+const revertReport = record({
+  reverts,
+  lastPosition: position,
+  /** The sender has participated without the confirmation of a member, which it still lacks. */
+  hasRunUnconfirmed: flag,
+});
+export type RevertReport = ReturnType<typeof revertReport.read>;
+
 /** Sent by each end of a link before any frame. */
 const report = fields({
   /** The sender's recent starts, oldest first. */
@@ -74,45 +91,19 @@ const report = fields({
   /** The log position of the sender's current membership. */
   membershipAt: position,
   membership: nested(encodeMembership, decodeMembership),
+  revertReport,
 });
-const magic = { plain: 'dzs1', withReverts: 'dzs2' };
-
-/** What a node knows of the reverts that may have made its cluster lose acknowledged entries. */
-const reverts = record({
-  /** Rises whenever a node detects one. It is 0 if there has been none. */
-  count: whole,
-  /** The entries up to this position were not affected by the latest ones. */
-  after: position,
-});
-export type Reverts = ReturnType<typeof reverts.read>;
-
-/** Follows the report from this version of the peer protocol. */
-export const revertReportVersion = 12;
-const revertReport = record({
-  reverts,
-  lastPosition: position,
-  /** The sender has participated without the confirmation of a member, which it still lacks. */
-  hasRunUnconfirmed: flag,
-});
-export type RevertReport = ReturnType<typeof revertReport.read>;
-
-export type StartsReport = ReturnType<typeof report.read> & {
-  readonly revertReport?: RevertReport;
-};
+export type StartsReport = ReturnType<typeof report.read>;
+const magic = 'dzs2';
 
 export const encodeStartsReport = (it: StartsReport): Uint8Array =>
-  encode((to) => {
-    report.write(to, it, it.revertReport === undefined ? magic.plain : magic.withReverts);
-    if (it.revertReport !== undefined) revertReport.write(to, it.revertReport);
-  });
+  encode((to) => report.write(to, it, magic));
 
 /** @throws ERR_BAD_FRAME if `bytes` is not a report. */
 export const decodeStartsReport = (bytes: Uint8Array): StartsReport =>
   decode(bytes, 'a start report', (from) => {
-    const found = from.ascii(magic.plain.length);
-    if (found === magic.plain) return report.read(from);
-    if (found !== magic.withReverts) from.fail(`it does not begin with "${magic.withReverts}"`, 0);
-    return { ...report.read(from), revertReport: revertReport.read(from) };
+    from.expectMagic(magic);
+    return report.read(from);
   });
 
 /** The start history stored in a data directory. */

@@ -41,7 +41,7 @@ export const awaitingRaiseError = (obstacle: string | null): ClusterError =>
   new ClusterError(
     'ERR_NO_LEADER',
     obstacle ??
-      'This node accepts no writes until the cluster has left the rules of an earlier release, which needs all members; start the missing ones, or upgrade them to 0.10.0 or later',
+      'This node accepts no writes until the cluster has left the rules of an earlier release, which needs all members; start the missing ones, or upgrade them to 0.11.0 or later',
   );
 
 /** Creates the error for a node whose state has diverged. The client should use another node. */

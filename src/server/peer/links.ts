@@ -113,11 +113,7 @@ export class Links implements PeerLinks {
         this.#events?.onFrameProgress(peer.nodeId, direction);
     },
     createStartReport: (peer) =>
-      this.#events?.createHandshakeReport(
-        peer.nodeId,
-        this.#isLinkedElsewhere(peer),
-        peer.version,
-      ) ?? noBytes,
+      this.#events?.createHandshakeReport(peer.nodeId, this.#isLinkedElsewhere(peer)) ?? noBytes,
     onStartReport: (peer, report) => {
       if (this.#stopped !== null) return 'stopping';
       const isLinkedElsewhere = this.#isLinkedElsewhere(peer);

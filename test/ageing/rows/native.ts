@@ -143,7 +143,7 @@ export const nativeRows: Record<string, Row> = {
     async (client, path, _, visitor) => {
       await client.set(`/app/expiring${path}/file`, '', { ttl: '1s' });
       await client.countInWindow(`/app/expiring${path}/window`, 1, { ttl: '1s' });
-      // Only the library of 0.10.0 sends this request to a cluster that has finished its upgrade.
+      // Only the library of 0.11.0 sends this request, to a cluster below behaviour version 9.
       const socket = await visitor.keep(
         'raw',
         () => openRaw(visitor, 'raw'),

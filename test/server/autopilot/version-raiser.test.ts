@@ -33,7 +33,7 @@ test('a write that waits in vain fails without effect, and says why', async () =
   const cluster = await Cluster.found({ controller: null, behaviourVersion: 7 });
   const write = cluster.propose('A', set);
   await cluster.until(() => write.calls > 0, 'the write ends');
-  expect(write.error).toMatchObject({ effect: 'none', message: expect.stringContaining('0.10.0') });
+  expect(write.error).toMatchObject({ effect: 'none', message: expect.stringContaining('0.11.0') });
 });
 
 test('a follower waits for a member that may be too old, but the leader does not', async () => {

@@ -298,10 +298,3 @@ test.each([
   lose(starts);
   expect(starts.ownEntries).not.toBe('continued');
 });
-
-test('a peer of protocol version 11 gets a report without the fields that it would reject', () => {
-  const { starts } = started();
-  const report = (version) => decodeStartsReport(starts.encodeReport(peer, false, version));
-  expect(report(11)).not.toHaveProperty('revertReport');
-  expect(report(12).revertReport.reverts.count).toBe(0);
-});

@@ -12,7 +12,7 @@ const { decodeReply, encodeReply } = await load('core/tree/index');
 
 function generateSession(random) {
   const { newest, oldest } = client.nativeProtocol;
-  const version = random.oneIn(2) ? newest : oldest + random.below(newest - oldest);
+  const version = oldest + random.below(newest - oldest + 1);
   const hello = client.encodeClientHello({ version, clusterName: null, secret: '', client: '' });
   const messages = [concat([hello])];
   for (let tag = 1 + random.below(64); tag > 0; tag--) {

@@ -59,9 +59,8 @@ export class RevertTracker {
   }
 
   /** Adopts what a peer knows. Call for every handshake, which precedes the peer's entries. */
-  onPeerReport(report: RevertReport | undefined): void {
-    if (report !== undefined && report.reverts.count > this.#record.reverts.count)
-      this.#adopt(report.reverts);
+  onPeerReport(report: RevertReport): void {
+    if (report.reverts.count > this.#record.reverts.count) this.#adopt(report.reverts);
     else if (this.#record.isContested) this.#informCore();
   }
 

@@ -20,7 +20,6 @@ import {
   emptyRevertRecord,
   encodeStartsReport,
   type NodeStart,
-  revertReportVersion,
   type StartsReport,
 } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
@@ -119,7 +118,7 @@ export class RollbackDetector {
    * Encodes the report to send to `peer` on a new link. `isElsewhere` is true if its id is already
    * connected from another address.
    */
-  encodeReport(peer: NodeId, isLinkedElsewhere: boolean, peerVersion: number): Uint8Array {
+  encodeReport(peer: NodeId, isLinkedElsewhere: boolean): Uint8Array {
     const { term, membership, membershipAt, suspect } = this.#deps.raft.view();
     return encodeStartsReport({
       own: this.#bootHistory.savedOwnStarts,
@@ -133,7 +132,7 @@ export class RollbackDetector {
       term,
       membership,
       membershipAt,
-      ...(peerVersion >= revertReportVersion && { revertReport: this.#reverts.createReport() }),
+      revertReport: this.#reverts.createReport(),
     });
   }
 
@@ -165,7 +164,7 @@ export class RollbackDetector {
     this.#reportAddressByPeer.set(peer, address);
     this.#observeDuplicate(peer, report);
     this.#reverts.onPeerReport(report.revertReport);
-    const hasPeerRun = !report.isWaiting || report.revertReport?.hasRunUnconfirmed === true;
+    const hasPeerRun = !report.isWaiting || report.revertReport.hasRunUnconfirmed;
     if ((isOutdated && this.#mayHaveParticipated) || (lackedStart !== null && hasPeerRun))
       this.#reverts.onFork();
     this.#deps.owner.queueRaftInput({
@@ -297,7 +296,7 @@ export class RollbackDetector {
     const known = reports.flatMap(({ yours }) => (yours === null ? [] : [yours]));
     const { isOverruled } = this.#confirmation;
     const longestLog = voters
-      .flatMap((voter) => this.#startsReportByPeer.get(voter)?.revertReport?.lastPosition ?? [])
+      .flatMap((voter) => this.#startsReportByPeer.get(voter)?.revertReport.lastPosition ?? [])
       .reduce((a, b) => (isLater(b, a) ? b : a), this.#reverts.createReport().lastPosition);
     return {
       kind: 'resume',

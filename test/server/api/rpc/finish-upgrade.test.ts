@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { oldestServedVersion } from '../../../../src/core/tree/index.ts';
+import { newestVersion, previousReleaseVersion } from '../../../../src/core/tree/index.ts';
 import { nativeProtocol } from '../../../../src/protocol/native/index.ts';
 import { performClusterChange } from '../../../../src/server/api/rpc/common/cluster-changes.ts';
 import { eventually } from '../../../support/until.ts';
@@ -54,7 +54,8 @@ test('allows only an operator to finish an upgrade', async () => {
 });
 
 test('rejects a joining node whose protocol predates the behaviour version', async () => {
-  const { node } = connectAtVersion(oldestServedVersion + 1);
+  const { node } = connectAtVersion(newestVersion);
+  node.state = { ...node.state, behaviourVersion: previousReleaseVersion + 1 };
   const joiner = { nodeId: otherId, address: 'n:1', clusterName: 'test', lineage: null };
   const asked = request('join', { ...joiner, membershipIndexSeen: null }) as never;
   await expect(performClusterChange(node, asked, nativeProtocol.newest - 1)).rejects.toMatchObject({

@@ -162,7 +162,7 @@ test('checks the version, cluster name and secret of a hello and reports the rea
     version: 18,
   });
   // The lower of the two versions is used.
-  expect([17, 19].map((version) => sendHello({ version }).version)).toEqual([17, 18]);
+  expect([18, 19].map((version) => sendHello({ version }).version)).toEqual([18, 18]);
   expect(sendHello({ clusterName: 'other' })).toMatchObject({
     kind: 'refused',
     code: 'ERR_WRONG_CLUSTER',
@@ -170,10 +170,10 @@ test('checks the version, cluster name and secret of a hello and reports the rea
   });
   expect(sendHello({ secret: 'x' })).toMatchObject({ kind: 'refused', code: 'ERR_ACCESS_DENIED' });
   expect(sendHello({ secret: '' })).toMatchObject({ kind: 'welcome' });
-  expect(sendHello({ version: 16 })).toMatchObject({
+  expect(sendHello({ version: 17 })).toMatchObject({
     kind: 'refused',
     code: 'ERR_BAD_FRAME',
-    detail: expect.stringMatching(/too old.*upgrade it to 0\.10\.0 first/),
+    detail: expect.stringMatching(/too old.*upgrade it to 0\.11\.0 first/),
   });
 });
 

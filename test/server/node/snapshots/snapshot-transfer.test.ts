@@ -54,7 +54,7 @@ class TransferHarness {
       clock: this.clock,
       links: {
         send: (to, frame) => this.carry(letterOf(to), frame),
-        getProtocolVersion: () => 11,
+        getProtocolVersion: () => 12,
         unsentBytes: () => (this.#freeAtMs > this.clock.now() ? 1 : 0),
       },
       applier: { isFrozen: false },

@@ -314,8 +314,8 @@ function greetAsC(socket: WebSocket): void {
 }
 
 const helloOfC = {
-  version: 11,
-  oldestVersion: 11,
+  version: 12,
+  oldestVersion: 12,
   lineage: null,
   clusterName: 'test',
   nodeId: nodeC,

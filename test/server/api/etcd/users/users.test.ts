@@ -179,6 +179,11 @@ it('closes the peer link that a non-member has opened before auth enable @slow',
     ...{ own: [], yours: null, waitingElsewhere: null },
     ...{ isElsewhere: false, isOlderCopy: false, isInDoubt: false, isWaiting: false },
     ...{ term: 0, membershipAt: { term: 0, index: 0 }, membership: emptyMembership },
+    revertReport: {
+      reverts: { count: 0, after: { term: 0, index: 0 } },
+      lastPosition: { term: 0, index: 0 },
+      hasRunUnconfirmed: false,
+    },
   });
   outsider.links.setPeers(new Map([[id, node.daemon.address]]));
   await until(() => node.log.some((line) => line.includes(nodeB) && line.includes('link up')));
