@@ -287,7 +287,7 @@ export type ScheduleRun = {
   readonly token: number;
   readonly startedAtMs: number;
   endedAtMs: number | null;
-  hasReturned: boolean;
+  hasFinished: boolean;
 };
 
 /** A write that only the lock holder may perform, protected by the library's guard. */

@@ -1,4 +1,3 @@
-import { ClusterError } from '../../src/base/index.ts';
 import type { Calendar, Client, ScheduledRun } from '../../src/client/index.ts';
 import type { ScheduleRun } from '../history.ts';
 import { wallStartMs } from '../host.ts';
@@ -12,23 +11,24 @@ export function drawCalendar({ cluster, prng }: Workload): Calendar {
   const errorMs = [0, 0, 3 * dayMs, -3 * dayMs, 1500, -1500][prng.below(6)] ?? 0;
   return {
     nowMs: () => wallStartMs + cluster.world.nowMs + (cluster.haveFaultsStopped ? 0 : errorMs),
-    parse: async (period) => (ms) => (Math.floor(ms / Number(period)) + 1) * Number(period),
+    parse: (period) => (ms) => (Math.floor(ms / Number(period)) + 1) * Number(period),
   };
 }
 
-/** Calls `schedule` with changing expressions. Some runs throw or take long. After the faults, one must succeed. */
+/** Calls `schedule` with changing expressions. Some runs throw, take long or stop early. After the faults, one must succeed. */
 export async function runScheduler(workload: Workload, createClient: () => Client): Promise<void> {
   const { cluster, prng, process, requester } = workload;
   const { history } = requester;
-  const task = async ({ due, token }: ScheduledRun): Promise<void> => {
+  const runTask = async ({ due, token }: ScheduledRun, stopped: AbortSignal): Promise<void> => {
     const times = { dueMs: due.getTime(), startedAtMs: history.nowMs, endedAtMs: null };
-    const run: ScheduleRun = { ...times, token, hasReturned: false };
+    const run: ScheduleRun = { ...times, token, hasFinished: false };
     history.scheduleRuns.push(run);
     const event = cluster.haveFaultsStopped ? -1 : prng.below(15);
     await process.sleep(prng.below(event === 0 ? 2500 : 100));
     run.endedAtMs = history.nowMs;
     if (event === 1) throw new Error('the task failed');
-    run.hasReturned = true;
+    if (stopped.aborted) return;
+    run.hasFinished = true;
     if (event === -1 && history.nowMs + wallStartMs - run.dueMs < 3000)
       history.settledJobs.add(scheduledJob);
   };
@@ -38,13 +38,11 @@ export async function runScheduler(workload: Workload, createClient: () => Clien
     const catchUp = (['latest', 'all', 'none'] as const)[prng.below(3)] ?? 'latest';
     const options = { catchUp, lengthMs: lockLeaseMs(prng.below(200)), onRetry: (): void => {} };
     const period = prng.below(4) === 0 ? '2000' : '1000';
+    const { signal } = stop;
     const scheduling = client
-      .schedule(scheduledJob, period, task, { ...options, signal: stop.signal })
+      .schedule(scheduledJob, period, (run) => runTask(run, signal), { ...options, signal })
       .catch((error: unknown) => {
-        const isRefused =
-          error instanceof ClusterError &&
-          ['ERR_QUOTA_EXCEEDED', 'ERR_DISK_FULL'].includes(error.code);
-        if (!isRefused) cluster.onViolation(error);
+        cluster.onViolation(error);
         stop.abort();
       });
     // A process whose clock has been set would notice that only after a minute.

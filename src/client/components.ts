@@ -91,7 +91,9 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   return {
     calendar: deps.calendar ?? {
       nowMs: () => clock.now(),
-      parse: () => Promise.reject(new TypeError('This client has no calendar; use connect()')),
+      parse: () => {
+        throw new TypeError('This client has no calendar; use connect()');
+      },
     },
     cleanups,
     drainController: new AbortController(),

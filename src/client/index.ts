@@ -86,6 +86,8 @@ export {
 export type {
   Calendar,
   CheckpointConverter,
+  LeaderTask,
+  LeadOptions,
   NamedShard,
   OnceOptions,
   Run,
@@ -100,8 +102,6 @@ export type {
   GrantOptions,
   Leader,
   Leadership,
-  LeaderTask,
-  LeadOptions,
   LeaseReport,
   Lock,
   LockOptions,

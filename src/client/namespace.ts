@@ -20,7 +20,6 @@ import {
   deleteTreeRules,
   estimateWriteSize,
   grantRules,
-  leadRules,
   leaseRules,
   listRules,
   loopRules,
@@ -98,17 +97,24 @@ import {
   writeIfRevision,
 } from './data/index.ts';
 import type {
-  Job,
+  JobDeps,
   NamedShard,
   OnceOptions,
   Run,
-  RunDeps,
   ScheduledRun,
   ScheduleOptions,
   ShardTask,
   ShareOptions,
 } from './jobs/index.ts';
-import { jobWatchTerms, once, schedule, share } from './jobs/index.ts';
+import {
+  jobWatchTerms,
+  type LeaderTask,
+  type LeadOptions,
+  lead,
+  once,
+  schedule,
+  share,
+} from './jobs/index.ts';
 import type { ClientLeases, GrantOptions } from './locks/index.ts';
 import {
   AwaitingFrame,
@@ -124,11 +130,8 @@ import {
   JoinLimiter,
   type Leader,
   type Leadership,
-  type LeaderTask,
-  type LeadOptions,
   type Lock,
   type LockOptions,
-  lead,
   observe,
   type QueueClient,
   QueueEntry,
@@ -221,7 +224,7 @@ export class Namespace {
     ) {
       const components = {
         ...this.#components,
-        sendFenced: createFencedSend(this.#requests, fence),
+        sendFenced: createFencedSend(this.#requests, fence, this.#components.holders.onRefused),
       };
       this.#lastFenced = { fence, namespace: new Namespace(components, this.#prefix) };
     }
@@ -539,6 +542,7 @@ export class Namespace {
     const { callOptions, branches, sizeBytes } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...this.#prefix.prependToTransaction(branches) } as const;
     const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
+    if (!reply.succeeded) this.#components.holders.onRefused(branches.compares);
     return toDecision(action, branches, reply) as Decision<T, F>;
   }
 
@@ -613,8 +617,7 @@ export class Namespace {
     checkFunction(work, 'work');
     const lock = (await this.lock(path, options)) as QueueEntry;
     const frame = new AwaitingFrame();
-    const exclusive = { path: this.#prefix.prependToDirectory(path || '/'), frame };
-    const holder = { entry: lock, what: 'a function under withLock()', exclusive };
+    const holder = { entry: lock, what: 'a function under withLock()', frame };
     return this.#components.holders.run(holder, () => frame.run(() => runWithLock(lock, work)));
   }
 
@@ -745,8 +748,8 @@ export class Namespace {
    * lost, it aborts the task's signal, waits for the task, and campaigns again, however long an
    * outage lasts. Resigns and resolves when the signal is aborted, or the client is drained or closed.
    *
-   * @throws The errors of `campaign` and `task`, except those that an outage causes. An error of a task
-   * that has lost the leadership goes to `onRetry`, but one of a task that was stopped is thrown.
+   * @throws The errors of `campaign` and `task`, except temporary ones and those of a full quota or disk. An
+   * error of a task that has lost the leadership goes to `onRetry`, but one of a task that was stopped is thrown.
    */
   async lead(
     path: string,
@@ -754,22 +757,7 @@ export class Namespace {
     task: LeaderTask,
     options: LeadOptions = {},
   ): Promise<void> {
-    const captured = captureOptions(options, leadRules);
-    const { onRetry, ...campaignOptions } = captured;
-    const bytes = copyBody(value);
-    checkFunction(task, 'task');
-    if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
-    const next = (signal: AbortSignal) =>
-      this.campaign(path, bytes, { ...campaignOptions, signal }) as Promise<
-        Leadership & QueueEntry
-      >;
-    const { drainController, holders } = this.#components;
-    return lead(
-      { ...this.#requests.deps, drainSignal: drainController.signal, holders },
-      next,
-      task,
-      captured,
-    );
+    return lead(this.#createJobDeps(), [path, value, task, options]);
   }
 
   /**
@@ -786,8 +774,8 @@ export class Namespace {
    * });
    *
    * @throws ERR_BAD_ARGUMENT if the running workers or the checkpoints have another count, and there is no
-   * `convert`; the errors of `lock`, except those that an outage causes; the error of a task that fails while the
-   * worker leaves.
+   * `convert`; the errors of `lock`, except those of an outage or a full quota or disk; the error of a task that
+   * fails while the worker leaves.
    */
   share(path: string, count: number, task: ShardTask, options?: ShareOptions): Promise<void>;
   share(
@@ -802,10 +790,54 @@ export class Namespace {
     task: ShardTask,
     options: ShareOptions | ShareOptions<string> = {},
   ): Promise<void> {
+    const given = options as ShareOptions<number | string>;
+    return share(this.#createJobDeps(), [path, shards, task, given]);
+  }
+
+  /**
+   * Runs `task` at each time of a cron `expression`, in one of the processes that call this with `path`, a
+   * directory used only for this schedule. Runs never overlap, unless one has lost its lock. One that throws is
+   * repeated until a later time is due, and one that is recorded as done never runs again. The call outlasts any
+   * outage. It resolves when the signal is aborted, or the client is drained or closed.
+   *
+   * @example
+   * await client.schedule('/jobs/invoices', '0 3 * * *', ({ due }) => sendInvoices(due));
+   *
+   * @throws TypeError for an invalid expression or zone; the errors of `lock`, except those of an outage or a full
+   * quota or disk.
+   */
+  async schedule(
+    path: string,
+    expression: string,
+    task: (run: ScheduledRun) => unknown,
+    options: ScheduleOptions = {},
+  ): Promise<void> {
+    return schedule(this.#createJobDeps(), [path, expression, task, options]);
+  }
+
+  /**
+   * Runs `work` in one of the processes that call this with `path`, a directory used only for this step, unless it
+   * is recorded as done. Resolves in every caller once it is. The call waits through an outage, and repeats work
+   * that could have seen a request to stop.
+   *
+   * @example
+   * await client.once('/migrations/42', () => addColumn());
+   *
+   * @throws The error of `work`, or ERR_TIMEOUT after `runTimeoutMs`, and then the next caller tries;
+   * ERR_CANCELLED; ERR_STOPPED if the client is drained or closed first; the errors of `lock`, except those of an
+   * outage or a full quota or disk.
+   */
+  async once(path: string, work: (run: Run) => unknown, options: OnceOptions = {}): Promise<void> {
+    return once(this.#createJobDeps(), path, work, options);
+  }
+
+  #createJobDeps(): JobDeps {
     const client = {
       ...this.#lockQueueClient,
+      campaign: this.campaign.bind(this),
       delete: this.delete.bind(this),
       deleteTree: this.deleteTree.bind(this),
+      lock: this.lock.bind(this),
       revision: this.revision.bind(this),
       set: this.set.bind(this),
       stat: this.stat.bind(this),
@@ -818,55 +850,9 @@ export class Namespace {
           scopeId,
         }),
     });
-    return share(this.#components, client, [path, shards, task, options as Job['options']]);
-  }
-
-  /**
-   * Runs `task` at each time of a cron `expression`, in one of the processes that call this with `path`, a
-   * directory used only for this schedule. Runs never overlap. One that throws or loses its lock is repeated,
-   * with a backoff, and one that is recorded as done never runs again. The call outlasts any outage. It resolves
-   * when the signal is aborted, or the client is drained or closed.
-   *
-   * @example
-   * await client.schedule('/jobs/invoices', '0 3 * * *', ({ due }) => sendInvoices(due));
-   *
-   * @throws TypeError for an invalid expression or zone; the errors of `lock`, except those that an outage causes.
-   */
-  async schedule(
-    path: string,
-    expression: string,
-    task: (run: ScheduledRun) => unknown,
-    options: ScheduleOptions = {},
-  ): Promise<void> {
-    return schedule(this.#runDeps, [path, expression, task, options]);
-  }
-
-  /**
-   * Runs `work` in one of the processes that call this with `path`, a directory used only for this step, unless it
-   * is recorded as done. Resolves in every caller once it is. The call waits through an outage, and repeats work
-   * that lost its lock.
-   *
-   * @example
-   * await client.once('/migrations/42', () => addColumn());
-   *
-   * @throws The error of `work`, after which the next caller tries; ERR_CANCELLED; ERR_STOPPED if the client is
-   * drained or closed first; the errors of `lock`, except those that an outage causes.
-   */
-  async once(path: string, work: (run: Run) => unknown, options: OnceOptions = {}): Promise<void> {
-    return once(this.#runDeps, path, work, options);
-  }
-
-  get #runDeps(): RunDeps {
-    const { calendar, drainController, processName } = this.#components;
-    const { clock, prng } = this.#requests.deps;
-    return {
-      calendar,
-      client: this,
-      clock,
-      drainSignal: drainController.signal,
-      prng,
-      processName,
-    };
+    const { calendar, drainController, holders, processName } = this.#components;
+    const drainSignal = drainController.signal;
+    return { ...this.#requests.deps, calendar, client, drainSignal, holders, processName };
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

@@ -172,7 +172,11 @@ describe('close with drain', () => {
       gate.abort();
       await world.settle();
       expect([running.of(), world.cluster.paths('/')]).toEqual([undefined, []]);
-      expect(warnings).toEqual([expect.stringContaining(`${name}(), so the drain does not wait`)]);
+      expect(warnings).toEqual([
+        expect.stringContaining(
+          `${name === 'lead' ? 'the job "/e"' : 'withLock()'}, so the drain does not wait`,
+        ),
+      ]);
     });
   });
 

@@ -3,7 +3,6 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { logIndex, must, nodeId } from '../../src/base/index.ts';
-import { calendar } from '../../src/client/connect/calendar.ts';
 import { Client, del } from '../../src/client/index.ts';
 import { opened, outcomeOf, settle, World } from './world.ts';
 
@@ -136,9 +135,6 @@ const expectedOutcome = (name: string): unknown =>
         ...(['get', 'wait', 'service'].includes(name) && { effect: 'none' }),
       };
 const abortReason = new Error('enough');
-
-// The fake clock does not wait for the import of the parser.
-await calendar.parse('* * * * *', 'UTC');
 
 /** Starts a wait, aborts its signal, and returns the outcome. */
 async function aborted<T>(begin: (signal: AbortSignal) => Promise<T>): Promise<unknown> {

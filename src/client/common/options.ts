@@ -194,10 +194,12 @@ export const shareRules = {
 
 export const eachRules = { names: ['each'] } as const satisfies OptionRules;
 
-export const onceRules = { names: ['lengthMs', 'signal'] } as const satisfies OptionRules;
+export const onceRules = {
+  names: [...leadRules.names, 'runTimeoutMs'],
+} as const satisfies OptionRules;
 
 export const scheduleRules = {
-  names: [...leadRules.names, 'timeZone', 'catchUp'],
+  names: [...onceRules.names, 'timeZone', 'catchUp'],
 } as const satisfies OptionRules;
 
 export const deleteTreeRules = {

@@ -4,5 +4,5 @@ import { parseCron } from './cron.ts';
 /** The machine's clock, and the parser of cron expressions. */
 export const calendar: Calendar = {
   nowMs: () => Date.now(),
-  parse: async (...args) => parseCron(...args),
+  parse: parseCron,
 };

@@ -37,7 +37,11 @@ export function toFence(guard: object): Fence {
 }
 
 /** Returns a `send` for writes that take effect only while `fence` holds. Its path is absolute. */
-export function createFencedSend(requests: Requests, fence: Fence): Send {
+export function createFencedSend(
+  requests: Requests,
+  fence: Fence,
+  onRefused: (compares: readonly Compare[]) => void,
+): Send {
   const check = { kind: 'get', path: fence.path } as const;
 
   async function transact(
@@ -56,6 +60,7 @@ export function createFencedSend(requests: Requests, fence: Fence): Send {
     const [read, ...results] = reply.results;
     if (read?.kind === 'read' && read.file?.created === fence.revision)
       return { ...reply, results };
+    onRefused([fence]);
     throw new ClusterError(
       'ERR_LOCK_LOST',
       `${action}: the lock "${fence.path}" is no longer held`,

@@ -1,88 +1,205 @@
-// What `once` and `schedule` have in common: one attempt at the work, and its record.
-import { ClusterError, limits } from '../../base/index.ts';
-import type { RunResult } from '../../core/locks/index.ts';
-import { forwardAbort, pause } from '../../io/async/index.ts';
-import { warnEachTime } from '../common/index.ts';
-import { isCancellation, type Lock, QueueEntry } from '../locks/index.ts';
-import { isTemporary } from '../transport/index.ts';
-import { describeFailure, isSurvivable, retryDelayMs } from './job-errors.ts';
-import { measureLastStall } from './stall.ts';
-import type { Run, RunDeps } from './types.ts';
+import { ClusterError, getErrorCode, isRecord, timerMsMax } from '../../base/index.ts';
+import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
+import { AwaitingFrame, type Holder, QueueEntry } from '../locks/index.ts';
+import { isOutage, isTemporary } from '../transport/index.ts';
+import type { Runner, Setback } from './runner.ts';
+import type { Run } from './types.ts';
 
-export type Outcome =
-  { readonly kind: 'done' | 'stopped' } | { readonly kind: 'failed'; readonly error: unknown };
+/** How long a function may take to return after its signal, before that is reported. */
+const patienceMs = 30_000;
+/** A cluster that takes longer than this to confirm a lock has an outage. */
+const probeMs = 1000;
 
-/** One call of `once` or `schedule`. */
-export type Caller = {
-  readonly deps: RunDeps;
-  readonly path: string;
-  readonly cancel: AbortSignal | undefined;
-  /** It grows if the work blocks the process for longer, or that work would be repeated for ever. */
-  lengthMs: number;
+export type Failure = Required<Setback> & {
+  readonly kind: 'failed';
+  /** The function had been asked to stop. */
+  readonly isAfterStop: boolean;
+  /** The function has used up its time, and may still be running. */
+  readonly isAbandoned: boolean;
 };
 
-export async function attempt(
-  caller: Caller,
-  lock: Lock,
-  work: (run: Run) => unknown,
-): Promise<Outcome> {
-  const { cancel, deps, lengthMs, path } = caller;
-  const stop = new AbortController();
-  for (const cause of [lock.lost, cancel]) if (cause) forwardAbort(stop, cause);
-  if (stop.signal.aborted) return { kind: 'stopped' };
-  const stall = measureLastStall(deps.clock, lengthMs, stop.signal);
-  let hasSignal = false;
-  try {
-    const result = await work({
-      guard: lock.guard,
-      token: lock.token,
-      get signal() {
-        hasSignal = true;
-        return stop.signal;
-      },
+/** A function is `stopped` if it could have seen a request to stop, and has returned or only reported that. */
+export type Outcome = { readonly kind: 'done' } | { readonly kind: 'stopped' } | Failure;
+
+type AttemptRules = {
+  /** These stop the function, as the caller's signal and the loss of the lock always do. */
+  readonly stopSignals?: readonly AbortSignal[];
+  /** Abandons a function that has not returned this long after its signal. */
+  readonly stopTimeoutMs?: number | undefined;
+  readonly shard?: string;
+};
+
+type Ending = { readonly kind: 'returned' } | { readonly kind: 'threw'; readonly error: unknown };
+
+/** One call of a job's function, under the lock of `holder`. */
+export class Attempt {
+  readonly #runner: Runner;
+  readonly #holder: Holder;
+  readonly #rules: AttemptRules;
+  readonly #causes: readonly AbortSignal[];
+  readonly #stop = new AbortController();
+  readonly #ended = new AbortController();
+  readonly #ending = Promise.withResolvers<Ending | Outcome>();
+  #isSignalTaken = false;
+
+  constructor(runner: Runner, holder: Holder, rules: AttemptRules = {}) {
+    this.#runner = runner;
+    this.#holder = holder;
+    this.#rules = rules;
+    const { signal } = runner.options;
+    this.#causes = [holder.entry.lost, ...(signal ? [signal] : []), ...(rules.stopSignals ?? [])];
+  }
+
+  /** Aborted when the function is asked to stop, and when the attempt ends. */
+  get signal(): AbortSignal {
+    return this.#stop.signal;
+  }
+
+  get hasEnded(): boolean {
+    return this.#ended.signal.aborted;
+  }
+
+  /** Resolves when `work` has returned, or is abandoned. */
+  async call(work: (run: Run) => unknown): Promise<Outcome> {
+    const { entry } = this.#holder;
+    for (const cause of this.#causes) forwardAbort(this.#stop, cause);
+    // Reading `isLost` checks the clock, which may abort the signal.
+    if (entry.isLost || this.signal.aborted) this.abandon(null);
+    else this.#start(work);
+    const ending = await this.#ending.promise;
+    const isAsked = entry.isLost || this.signal.aborted;
+    // Without a reason, because creating one costs a stack trace for each shard.
+    this.#ended.abort(null);
+    this.#stop.abort(ending.kind === 'failed' ? ending.error : undefined);
+    if (ending.kind === 'threw') return this.#explain(ending.error, isAsked);
+    if (ending.kind !== 'returned') return ending;
+    return { kind: this.#couldHaveSeenStop(isAsked) ? 'stopped' : 'done' };
+  }
+
+  /** Calls `action` after `ms`, unless the attempt has ended. */
+  after(ms: number, action: () => void): void {
+    void pause(this.#runner.deps.clock, Math.min(ms, timerMsMax), this.#ended.signal).then(() => {
+      if (this.hasEnded) return;
+      if (ms > timerMsMax) this.after(ms - timerMsMax, action);
+      else action();
     });
-    if (/Generator\]$/.test(Object.prototype.toString.call(result)))
-      throw new TypeError('The function is a generator, so its body has not run; remove its "*"');
-    // A function that has the signal may have returned because of it.
-    return { kind: hasSignal && stop.signal.aborted ? 'stopped' : 'done' };
-  } catch (error) {
-    const isExplained = isCancellation(error, stop.signal) || isTemporary(error);
-    return (lock.isLost || stop.signal.aborted) && isExplained
-      ? { kind: 'stopped' }
-      : { kind: 'failed', error };
-  } finally {
-    stop.abort();
-    const stallMs = await stall;
-    if (stallMs > 0 && QueueEntry.wasLost(lock as QueueEntry)) {
-      caller.lengthMs = Math.min(3 * stallMs, limits.leaseLengthMsMax);
-      warnEachTime(
-        `The job "${path}" stalled the process for up to ${stallMs} ms, so its lease of ${lengthMs} ms ended, and its next attempt gets one of ${caller.lengthMs} ms; keep it from blocking the event loop, or raise "lengthMs"`,
+  }
+
+  /**
+   * Ends the attempt although the function still runs. The release of the lock then fences it.
+   * With a `reason`, such as "has made no progress", the attempt has failed.
+   */
+  abandon(reason: string | null): void {
+    if (reason === null) return this.#ending.resolve({ kind: 'stopped' });
+    const text = `The function ${reason}, so it is fenced`;
+    const error = new ClusterError('ERR_TIMEOUT', text, { effect: 'unknown' });
+    const isAfterStop = this.signal.aborted;
+    this.#ending.resolve({
+      kind: 'failed',
+      error,
+      isAbandoned: true,
+      isAfterStop,
+      isOutage: false,
+    });
+  }
+
+  #start(work: (run: Run) => unknown): void {
+    const { runTimeoutMs } = this.#runner.options;
+    this.#runner.hasEffect = true;
+    if (runTimeoutMs !== undefined)
+      this.after(runTimeoutMs, () =>
+        this.abandon(`has run for ${runTimeoutMs} ms, which is its "runTimeoutMs"`),
       );
-    }
+    onAbort(this.signal, () => this.#limitStop());
+    const { guard, token } = this.#holder.entry;
+    const takeSignal = (): AbortSignal => {
+      this.#isSignalTaken = true;
+      return this.signal;
+    };
+    const run = {
+      guard,
+      token,
+      get signal() {
+        return takeSignal();
+      },
+    };
+    const frame = new AwaitingFrame();
+    this.#holder.frame = frame;
+    frame
+      .run(() => work(run))
+      .then(rejectGenerator)
+      .then(
+        () => this.#ending.resolve({ kind: 'returned' }),
+        (error: unknown) => this.#ending.resolve({ kind: 'threw', error }),
+      );
+  }
+
+  #limitStop(): void {
+    if (this.hasEnded) return;
+    const { shard, stopTimeoutMs } = this.#rules;
+    if (stopTimeoutMs !== undefined)
+      return this.after(stopTimeoutMs, () =>
+        this.abandon(`has not returned ${stopTimeoutMs} ms after its signal`),
+      );
+    this.after(patienceMs, () => {
+      const { entry } = this.#holder;
+      // `close` gives its own warning.
+      if (entry.lost.aborted && QueueEntry.isHeld(entry)) return;
+      const effect = QueueEntry.isHeld(entry)
+        ? 'so no other process can take over'
+        : 'and has no lock, so another process may run beside it';
+      const text = `The function has not returned ${patienceMs} ms after its signal, ${effect}; make it return when the signal is aborted`;
+      const error = new ClusterError('ERR_TIMEOUT', text, { effect: 'unknown' });
+      this.#runner.report({ error }, shard);
+    });
+  }
+
+  /** The caller's signal is within the function's reach, although nothing shows whether it has looked. */
+  #couldHaveSeenStop(isAsked: boolean): boolean {
+    return (
+      (isAsked && this.#isSignalTaken) ||
+      this.#runner.options.signal?.aborted === true ||
+      this.#holder.isInterrupted === true
+    );
+  }
+
+  async #explain(error: unknown, isAfterStop: boolean): Promise<Outcome> {
+    const { drainSignal } = this.#runner.deps;
+    const isStopped =
+      (isAfterStop && isCancellation(error, this.#causes)) ||
+      (drainSignal.aborted && getErrorCode(error) === 'ERR_STOPPED') ||
+      (this.#holder.isInterrupted === true && getErrorCode(error) === 'ERR_LOCK_LOST');
+    if (isStopped) return { kind: 'stopped' };
+    // The same errors have other causes too, such as a lock that another client holds.
+    const isExplained = isOutage(error) && !(await this.#confirmLock());
+    return { kind: 'failed', error, isAbandoned: false, isAfterStop, isOutage: isExplained };
+  }
+
+  async #confirmLock(): Promise<boolean> {
+    const { entry } = this.#holder;
+    if (!QueueEntry.isHeld(entry)) return false;
+    return this.#runner.deps.client.read(entry.path, { timeoutMs: probeMs }).then(
+      ({ file }) => file?.created === entry.token,
+      (error: unknown) => !isTemporary(error),
+    );
   }
 }
 
-export function toResult({ calendar, processName }: RunDeps, outcome: Outcome): RunResult {
-  const result = { worker: processName, endedMs: Math.floor(calendar.nowMs()) };
-  if (outcome.kind === 'failed') return { ...result, error: describeFailure(outcome.error) };
-  return { ...result, error: outcome.kind === 'done' ? null : 'It was asked to stop' };
+/** @throws TypeError if a job's function has returned a generator. */
+export function rejectGenerator(result: unknown): void {
+  if (/Generator\]$/.test(Object.prototype.toString.call(result)))
+    throw new TypeError('The function is a generator, so its body has not run; remove its "*"');
 }
 
-/** Tries for as long as the lock is held and the client is in use, because unrecorded work is repeated. */
-export async function writeRecord(
-  { client, clock, drainSignal, prng }: RunDeps,
-  lock: Lock,
-  path: string,
-  record: object,
-): Promise<void> {
-  for (let failures = 0; ; failures++) {
-    try {
-      return void (await client.set(path, JSON.stringify(record), { guard: lock.guard }));
-    } catch (error) {
-      const isLost = error instanceof ClusterError && error.code === 'ERR_LOCK_LOST';
-      const isHeld = !isLost && QueueEntry.isHeld(lock as QueueEntry);
-      if (!isHeld || !isSurvivable(error) || drainSignal.aborted) throw error;
-      await pause(clock, retryDelayMs(failures, error, prng), drainSignal);
-    }
+/** Whether the error, or one of its causes, only reports an abort. */
+function isCancellation(error: unknown, signals: readonly AbortSignal[]): boolean {
+  const seen = new Set<unknown>();
+  for (let link = error; !seen.has(link); link = link['cause']) {
+    if (signals.some(({ aborted, reason }) => aborted && link === reason)) return true;
+    if (!isRecord(link)) return false;
+    if (link['code'] === 'ERR_CANCELLED') return true;
+    if (/^(Abort|Cancel(l?ed)?)Error$/.test(String(link['name']))) return true;
+    seen.add(link);
   }
+  return false;
 }

@@ -1,15 +1,17 @@
-// Background jobs: `lead`, `once`, `schedule` and `share`.
+// Background jobs. Start at `Runner`, which holds a lock, waits, reports and repeats, and at `Attempt`,
+// which calls a function and stops it. `lead`, `once`, `schedule` and `share` only decide what to run.
+// No run is recorded as done if its function could have seen a request to stop.
+export { type LeaderTask, type LeadOptions, lead } from './lead.ts';
 export { once } from './once.ts';
-export type { Calendar } from './schedule/due.ts';
 export { schedule } from './schedule/schedule.ts';
+export type { ScheduledRun, ScheduleOptions } from './schedule/types.ts';
 export { share } from './share/share.ts';
 export type {
   CheckpointConverter,
-  Job,
   NamedShard,
   Shard,
   ShardTask,
   ShareOptions,
 } from './share/types.ts';
 export { jobWatchTerms } from './share/view.ts';
-export type { OnceOptions, Run, RunDeps, ScheduledRun, ScheduleOptions } from './types.ts';
+export type { Calendar, JobDeps, OnceOptions, Run } from './types.ts';

@@ -1,87 +1,69 @@
-import { ClusterError, rethrowAsPartial } from '../../base/index.ts';
-import { onceFileName, parseOnceRecord } from '../../core/locks/index.ts';
-import { forwardAbort, pause } from '../../io/async/index.ts';
-import {
-  captureOptions,
-  checkAbsolute,
-  checkFunction,
-  checkLeaseLength,
-  checkString,
-  onceRules,
-} from '../common/index.ts';
-import { childPath, defaultLengthMs, type Lock } from '../locks/index.ts';
-import { isTemporary } from '../transport/index.ts';
-import { attempt, type Outcome, toResult, writeRecord } from './attempt.ts';
-import { retryDelayMs } from './job-errors.ts';
-import type { OnceOptions, Run, RunDeps } from './types.ts';
+import { ClusterError } from '../../base/index.ts';
+import { type OnceRecord, onceFileName, parseOnceRecord } from '../../core/locks/index.ts';
+import { captureOptions, onceRules } from '../common/index.ts';
+import type { Holder } from '../locks/index.ts';
+import { isShortage } from '../transport/index.ts';
+import { RunRecord } from './run-record.ts';
+import { checkJobArguments, Runner, type Setback } from './runner.ts';
+import type { JobDeps, OnceOptions, Run } from './types.ts';
 
 /** Implements `Namespace.once`. */
 export async function once(
-  deps: RunDeps,
+  deps: JobDeps,
   path: string,
   work: (run: Run) => unknown,
   given: OnceOptions,
 ): Promise<void> {
-  const { client, clock, drainSignal, prng, processName: body } = deps;
-  const { lengthMs = defaultLengthMs, signal: cancel } = captureOptions(given, onceRules);
-  const action = `Cannot run ${checkString(path, 'path')} once`;
-  checkAbsolute(path);
-  checkFunction(work, 'work');
-  checkLeaseLength(lengthMs, 'lengthMs');
-  const recordPath = childPath(path, onceFileName);
-  const caller = { cancel, deps, lengthMs, path };
-  const stop = new AbortController();
-  const { signal } = stop;
-  for (const cause of [cancel, drainSignal]) if (cause) forwardAbort(stop, cause);
-  const last: { outcome: Outcome | null; isRecorded: boolean } = {
-    outcome: null,
-    isRecorded: false,
-  };
+  const options = captureOptions(given, onceRules);
+  checkJobArguments(path, work, options);
+  const action = `Cannot run "${path}" once`;
+  const runner = new Runner(deps, path, options);
+  const record = new RunRecord(runner, onceFileName);
+  let isDone = false;
 
-  async function isDone(): Promise<boolean> {
-    const { file } = await client.read(recordPath, { signal });
-    const record = file && parseOnceRecord(file.text());
-    if (file === null || record !== null) return record?.error === null;
+  async function readIsDone(holder: Holder | null): Promise<boolean> {
+    const text = await record.read(holder);
+    if (text === null) return false;
+    const last = parseOnceRecord(text);
+    if (last !== null) return last.error === null;
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `${action}: "${recordPath}" is damaged, so the work may have been done; restore that file, or delete it to run the work again`,
+      `${action}: "${record.path}" is damaged, so the work may have been done; restore that file, or delete it to run the work again`,
     );
   }
 
-  async function runLocked(lock: Lock): Promise<boolean> {
-    if (await isDone()) return true;
-    last.outcome = await attempt(caller, lock, work);
-    await writeRecord(deps, lock, recordPath, toResult(deps, last.outcome));
-    last.isRecorded = last.outcome.kind === 'done';
-    return last.isRecorded;
+  async function runLocked(holder: Holder): Promise<Setback | null> {
+    isDone = await readIsDone(holder);
+    if (isDone) return null;
+    const started: OnceRecord = {
+      worker: deps.processName,
+      endedMs: Math.floor(deps.calendar.nowMs()),
+      error: 'It has started, and has not ended',
+      openToken: holder.entry.token,
+    };
+    const outcome = await record.attempt(holder, {
+      started,
+      toEnded: (result) => result,
+      work: (run) => work(run),
+    });
+    isDone = outcome.kind === 'done';
+    if (outcome.kind !== 'failed') return isDone ? null : runner.toLoss(holder);
+    if (outcome.isOutage || isShortage(outcome.error)) return outcome;
+    runner.fail(outcome.error);
+    return null;
   }
 
-  try {
-    for (let failures = 0; !signal.aborted; failures++) {
-      let failure: unknown;
-      try {
-        if (await isDone()) return;
-        if (await client.withLock(path, runLocked, { body, lengthMs: caller.lengthMs, signal }))
-          return;
-      } catch (error) {
-        failure = error;
-      }
-      if (last.isRecorded) return;
-      if (last.outcome?.kind === 'failed') throw last.outcome.error;
-      if (failure !== undefined && !signal.aborted && !isTemporary(failure)) throw failure;
-      await pause(clock, retryDelayMs(failures, failure, prng), signal);
-    }
-    throw cancel?.aborted
-      ? new ClusterError('ERR_CANCELLED', `${action}: cancelled`, {
-          cause: cancel.reason,
-          effect: 'none',
-        })
-      : new ClusterError('ERR_STOPPED', `${action}: the client is closing`);
-  } catch (error) {
-    if (last.outcome !== null) rethrowAsPartial(error);
-    throw error;
-  } finally {
-    // Removes the listeners from the two signals.
-    stop.abort();
-  }
+  await record.runJob(async () => {
+    // Most calls find the work done, and need no lock.
+    isDone = await readIsDone(null);
+    const setback = isDone ? null : await record.withLock(runLocked);
+    if (isDone) runner.stop();
+    return setback;
+  });
+  if (isDone) return;
+  const { signal } = options;
+  const effect = runner.hasEffect ? 'unknown' : 'none';
+  throw signal?.aborted
+    ? new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: signal.reason, effect })
+    : new ClusterError('ERR_STOPPED', `${action}: the client is closing`, { effect });
 }

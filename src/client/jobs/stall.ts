@@ -1,21 +1,28 @@
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 
-/**
- * Resolves when `signal` is aborted. Returns how long the process had just stalled, or 0 if that was too short to
- * cost a lease of `lengthMs`. Without this, such a loss would pass for an outage.
- */
-export async function measureLastStall(
+/** Each is an upper bound, which includes one interval. */
+type Stalls = {
+  /** The stall that has just ended. */
+  readonly lastMs: number;
+  readonly longestMs: number;
+};
+
+/** Resolves when `signal` is aborted. Without this, a lease that a stall has cost would pass for an outage. */
+export async function measureStalls(
   clock: Clock,
-  lengthMs: number,
+  intervalMs: number,
   signal: AbortSignal,
-): Promise<number> {
-  let [stallMs, earlierStallMs] = [0, 0];
+): Promise<Stalls> {
+  let latestMs = 0;
+  let previousMs = 0;
+  let longestMs = 0;
   while (!signal.aborted) {
     const startMs = clock.now();
-    await pause(clock, lengthMs / 4, signal);
-    [stallMs, earlierStallMs] = [clock.now() - startMs, stallMs];
+    await pause(clock, intervalMs, signal);
+    previousMs = latestMs;
+    latestMs = Math.round(clock.now() - startMs);
+    longestMs = Math.max(longestMs, latestMs);
   }
-  const longestMs = Math.round(Math.max(stallMs, earlierStallMs));
-  return longestMs < lengthMs / 2 ? 0 : longestMs;
+  return { lastMs: Math.max(latestMs, previousMs), longestMs };
 }

@@ -1,50 +1,70 @@
 import type { Prng } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { EventOptions } from '../common/index.ts';
-import type { Reading } from '../data/index.ts';
-import type { Lock, LockOptions } from '../locks/index.ts';
-import type { Calendar, CatchUp } from './schedule/due.ts';
+import type { EventOptions, ReadOptions } from '../common/index.ts';
+import type { FileStat, LeaseOptions } from '../data/index.ts';
+import type {
+  CampaignOptions,
+  Leadership,
+  Lock,
+  LockHolders,
+  LockOptions,
+  QueueClient,
+} from '../locks/index.ts';
 
 /** One attempt at the work of `once` or `schedule`. */
 export type Run = Pick<Lock, 'guard' | 'token'> & {
-  /**
-   * Aborted when the function should stop. If it has taken the signal and returns after the abort, the work
-   * counts as unfinished, and is repeated.
-   */
+  /** Aborted when the function should stop. A function that could have seen a request to stop is repeated. */
   readonly signal: AbortSignal;
 };
 
-/** One attempt at one time of a schedule. */
-export type ScheduledRun = Run & {
-  /** The time that this run is for. It is the same in each attempt. */
-  readonly due: Date;
-};
-
-/** The options of `Namespace.once`. */
-export type OnceOptions = EventOptions & {
+/** The options that all jobs have. */
+export type JobOptions = EventOptions & {
   /** How long another process waits to take over if this one dies. Defaults to 10,000 ms. */
   readonly lengthMs?: number;
 };
 
-/** The options of `Namespace.schedule`. */
-export type ScheduleOptions = OnceOptions & {
-  /** The zone of the expression, such as `Europe/Berlin`. Defaults to UTC. */
-  readonly timeZone?: string;
-  /** Which of the times that were missed still run: the `latest` (the default), `all`, or `none`. */
-  readonly catchUp?: CatchUp;
-  /** Called with each error that the schedule survives. By default, those that no outage explains are process warnings. */
+/** The options of `Namespace.once`. */
+export type OnceOptions = JobOptions & {
+  /**
+   * Aborts and fences a function that has run for this long. The run then fails with ERR_TIMEOUT. By default
+   * there is no limit.
+   */
+  readonly runTimeoutMs?: number;
+  /** Called with each error that the job survives. By default, those that no outage explains are process warnings. */
   readonly onRetry?: (error: unknown) => void;
 };
 
-export type RunDeps = {
-  readonly client: {
-    withLock<T>(path: string, work: (lock: Lock) => Promise<T>, options: LockOptions): Promise<T>;
-    read(path: string, options?: EventOptions): Promise<Reading>;
-    set(path: string, body: string, options: Pick<Lock, 'guard'>): Promise<number>;
-  };
+/** Returns the first time of an expression after `afterMs`, or `null` if there is none. */
+export type NextTime = (afterMs: number) => number | null;
+
+/** The wall clock, and the parser of cron expressions. All times are Unix times in milliseconds. */
+export type Calendar = {
+  readonly nowMs: () => number;
+  /** @throws TypeError for an invalid expression or zone. */
+  readonly parse: (expression: string, timeZone: string) => NextTime;
+};
+
+type Fenced = Pick<Lock, 'guard'> & EventOptions;
+
+/** The methods of a namespace that its jobs use. */
+export type JobClient = QueueClient & {
+  campaign(path: string, value: Uint8Array, options: CampaignOptions): Promise<Leadership>;
+  delete(path: string, options: Fenced): Promise<number>;
+  deleteTree(path: string, options: Fenced): Promise<number>;
+  lock(path: string, options: LockOptions): Promise<Lock>;
+  revision(options: EventOptions): Promise<number>;
+  set(path: string, body: Uint8Array | string, options: LeaseOptions & Fenced): Promise<number>;
+  stat(path: string, options: ReadOptions): Promise<FileStat | null>;
+};
+
+export type JobDeps = {
+  readonly client: JobClient;
   readonly calendar: Calendar;
   readonly clock: Clock;
   readonly prng: Prng;
+  readonly connections: { readonly isClosed: boolean };
+  readonly holders: LockHolders;
+  /** Aborted by `drain` and `close`. */
   readonly drainSignal: AbortSignal;
   readonly processName: string;
 };

@@ -5,6 +5,7 @@ import type { EventOptions } from '../common/index.ts';
 import { warn } from '../common/index.ts';
 import { checkWhileWaiting } from './awaiting-frame.ts';
 import type { Holder } from './holders.ts';
+import { QueueEntry } from './queue.ts';
 
 /** How long a call under `withLock` waits for the same lock before it is checked for a deadlock. */
 const deadlockCheckMs = 3000;
@@ -26,7 +27,9 @@ export async function detectDeadlock<T>(
   { callers, path, signal }: LockWait,
   acquire: (bounds: EventOptions) => Promise<T>,
 ): Promise<T> {
-  const outer = callers.find(({ entry, exclusive }) => exclusive?.path === path && !entry.isLost);
+  const outer = callers.find(
+    ({ entry }) => QueueEntry.getDirectory(entry) === path && !entry.isLost,
+  );
   if (outer === undefined) return acquire({});
   const name = truncateForMessage(path);
   const cancel = new AbortController();
@@ -34,7 +37,7 @@ export async function detectDeadlock<T>(
   let isDeadlocked = false;
   const check = (): void => {
     if (outer.entry.isLost || cancel.signal.aborted) return;
-    isDeadlocked = outer.exclusive?.frame.awaitsCaller() === true;
+    isDeadlocked = outer.frame?.awaitsCaller() === true;
     if (isDeadlocked) cancel.abort();
     else
       warn(

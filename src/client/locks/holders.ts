@@ -1,6 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { warn } from '../common/index.ts';
+import type { Compare } from '../data/index.ts';
 import type { PendingWork } from '../transport/index.ts';
 import type { AwaitingFrame } from './awaiting-frame.ts';
 import { QueueEntry } from './queue.ts';
@@ -10,10 +11,14 @@ const patienceMs = 30_000;
 /** A running function of the program that holds a lock. */
 export type Holder = {
   readonly entry: QueueEntry;
-  /** Such as "a task of lead()". */
+  /** Such as "a function under withLock()". */
   readonly what: string;
-  /** Set by `withLock`: the lock's absolute directory, and the frame that awaits the function. */
-  readonly exclusive?: { readonly path: string; readonly frame: AwaitingFrame };
+  /** The frame that awaits the program's function, once that has started. */
+  frame?: AwaitingFrame;
+  /** Set if `close` or `drain` has stopped a holder or a job that this one had started. */
+  isInterrupted?: true;
+  /** Set if a write that compared the lock's guard has failed. */
+  isGuardRefused?: true;
 };
 
 /**
@@ -26,6 +31,7 @@ export class LockHolders {
   readonly #pendingWork: PendingWork;
   readonly #context: LockContext | undefined;
   readonly #running = new Set<Holder>();
+  readonly #runningByToken = new Map<number, Holder>();
   readonly #draining = new WeakSet<Holder>();
   /** The running holders that have called `close`. */
   readonly #closing = new Set<Holder>();
@@ -54,21 +60,37 @@ export class LockHolders {
   async run<T>(holder: Holder, work: () => Promise<T>): Promise<T> {
     const { entry } = holder;
     if (this.#isClosing) {
+      this.interruptCallers();
       await entry[Symbol.asyncDispose]();
       throw new ClusterError('ERR_STOPPED', `Cannot use "${entry.path}": the client is closing`);
     }
     const holders = [...this.callers, holder];
     this.#running.add(holder);
+    this.#runningByToken.set(entry.token, holder);
     this.#pendingWork.begin();
     try {
       return await (this.#context ? this.#context.run(holders, work) : work());
     } finally {
       this.#running.delete(holder);
+      this.#runningByToken.delete(entry.token);
+      if (this.#isClosing) this.interruptCallers();
       this.#closing.delete(holder);
       if (!this.#draining.has(holder)) this.#pendingWork.end();
       if (this.#isClosing) this.#checkProgress();
     }
   }
+
+  interruptCallers(): void {
+    for (const holder of this.callers) holder.isInterrupted = true;
+  }
+
+  /** Notes the compares of a write that has failed. */
+  readonly onRefused = (compares: readonly Compare[]): void => {
+    for (const compare of compares) {
+      const holder = compare.kind === 'created' && this.#runningByToken.get(compare.revision);
+      if (holder) holder.isGuardRefused = true;
+    }
+  };
 
   /** Stops counting the callers as pending work. */
   excludeCallersFromDrain(): void {

@@ -7,17 +7,13 @@ export {
   type CampaignOptions,
   campaign,
   getLeader,
-  isCancellation,
-  isCausedByClose,
   type Leader,
   type Leadership,
-  type LeaderTask,
-  type LeadOptions,
-  lead,
   observe,
 } from './election.ts';
 export { Enqueuer, JoinLimiter } from './enqueuer.ts';
-export { type LockContext, LockHolders } from './holders.ts';
+export { type Holder, type LockContext, LockHolders } from './holders.ts';
+export { mayBeReissued } from './lease.ts';
 export { ClientLeases, type GrantOptions, type LeaseReport } from './leases.ts';
 export {
   acquireLock,

@@ -240,8 +240,7 @@ export class QueueEntry implements Lock {
     { path, token }: Pick<Lock, 'path' | 'token'>,
     lease: Lease,
   ): QueueEntry {
-    const directory = path.slice(0, path.lastIndexOf('/')) || '/';
-    const entry = new QueueEntry(client, directory, { path, revision: token }, lease, true);
+    const entry = new QueueEntry(client, toDirectory(path), { path, revision: token }, lease, true);
     // Nothing has verified that the file is attached to this lease.
     entry.#endsWithLease = false;
     return entry;
@@ -259,6 +258,11 @@ export class QueueEntry implements Lock {
   get guard(): Compare {
     const guard = when.created(this.path, '=', this.token);
     return Object.assign(guard, { absolutePath: this.#client.toAbsolute(this.path) });
+  }
+
+  /** Returns the directory of the entry's queue, in the whole tree. */
+  static getDirectory(entry: QueueEntry): string {
+    return toDirectory(entry.#client.toAbsolute(entry.path));
   }
 
   /** Aborts `lost`, but keeps the lock. */
@@ -494,6 +498,8 @@ export class QueueEntry implements Lock {
     return new ClusterError('ERR_LOCK_LOST', `The lock or leadership "${this.path}" was released`);
   }
 }
+
+const toDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
 
 export const isDeletion = ({ kind }: Event): boolean => kind === 'delete';
 

@@ -27,7 +27,7 @@ import { bindMethods, checkLeaseLength, warnEachTime } from '../common/index.ts'
 import type { Event, Lease, LeaseOptions, Reading, WatchOptions } from '../data/index.ts';
 import type { ClientLeases, GrantOptions } from '../locks/index.ts';
 import type { ClientKeepAlives } from '../transport/index.ts';
-import { isRetryable, retryDelayMs } from '../transport/index.ts';
+import { isFull, isSurvivable, retryDelayMs } from '../transport/index.ts';
 import { followInstanceAddress, type OwnAddresses } from './instance-address.ts';
 
 /** The instance to register. Only `address` is required. */
@@ -345,7 +345,7 @@ export class ActiveRegistration implements Registration {
       try {
         return await step();
       } catch (error) {
-        if (!this.#isEnded && !isTemporary(error)) throw error;
+        if (!this.#isEnded && !isSurvivable(error)) throw error;
         // Unlike an outage, this lasts until an operator acts.
         if (isFull(error) && !hasWarned && !this.#isEnded) {
           hasWarned = true;
@@ -451,7 +451,7 @@ export class ActiveRegistration implements Registration {
         }
       } catch (error) {
         if (this.#isEnded) return;
-        if (!isTemporary(error)) throw error;
+        if (!isSurvivable(error)) throw error;
         // The missed events may have been compacted.
         from = ((await this.#withRetries(() => this.#reconcile())) ?? 0) + 1;
         await pause(this.#deps.clock, rewatchDelayMs, this.ended);
@@ -497,13 +497,3 @@ export class ActiveRegistration implements Registration {
     await this.#releaseLease(lease, timeoutMs);
   }
 }
-
-/** Returns true if a retry may succeed. */
-const isTemporary = (error: unknown): boolean =>
-  isRetryable(error) ||
-  isFull(error) ||
-  (error instanceof ClusterError && error.effect === 'unknown');
-
-const isFull = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  (error.code === 'ERR_DISK_FULL' || error.code === 'ERR_QUOTA_EXCEEDED');

@@ -15,7 +15,7 @@ export {
 export { ClientKeepAlives, type RenewableLease } from './keep-alives.ts';
 export { type Listing, pageLimit } from './listing.ts';
 export { PendingWork } from './pending-work.ts';
-export { isRetryable, isTemporary, oldestRevision, toClusterError } from './reply-errors.ts';
+export { oldestRevision, toClusterError } from './reply-errors.ts';
 export { Requests } from './requests.ts';
 export type { ReplyTo, RequestFields } from './retry.ts';
 export { retryDelayMs } from './retry-delay.ts';
@@ -23,4 +23,12 @@ export { RollbackCheck } from './rollback-check.ts';
 export { noSessionFields } from './session.ts';
 export { SessionManager } from './session-manager.ts';
 export { type LogState, SnapshotDownload } from './snapshot-download.ts';
+export {
+  isFull,
+  isOutage,
+  isRetryable,
+  isShortage,
+  isSurvivable,
+  isTemporary,
+} from './temporary-errors.ts';
 export { cleanupMs, withTimeout } from './with-timeout.ts';

@@ -36,27 +36,3 @@ export const isCommittedRejection = (reply: ErrorReply): boolean => reply.revisi
 export function oldestRevision(error: unknown): number | null {
   return error instanceof ClusterError ? (error.oldestRevision ?? null) : null;
 }
-
-/**
- * Returns true if a retry may succeed. Returns false for a closed client, where every retry would
- * fail immediately.
- */
-export const isRetryable = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  error.code !== 'ERR_STOPPED' &&
-  (error.retry === 'same' || error.retry === 'leader' || error.code === 'ERR_COMPACTED');
-
-/**
- * Returns true for an error of an outage or its consequences, such as a lost lock, after which the
- * work can be tried again. Returns false for one that needs a correction, such as a missing permission,
- * and for a cancelled call or a closed client. If its `effect` is `unknown`, the failed write may have
- * been applied.
- */
-export const isTemporary = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  error.code !== 'ERR_CANCELLED' &&
-  (isRetryable(error) ||
-    // Any error from inside `withLock` has an unknown effect, so the code must agree.
-    (error.effect === 'unknown' && errorCodes[error.code].effect === 'unknown') ||
-    error.code === 'ERR_LOCK_LOST' ||
-    error.code === 'ERR_NO_LEASE');

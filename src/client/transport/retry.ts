@@ -132,14 +132,14 @@ export function decideRetry(
   // A replica forwards writes without a request number. Fail at once, so that the replica's client
   // retries and can report this error if it times out.
   if (!numbered && code === 'ERR_STORE_UNREACHABLE') return 'fail';
-  const isTemporary = retry === 'same' || retry === 'leader';
-  if (!numbered) return effect === 'none' && isTemporary ? 'repeat' : 'fail';
+  const isRepeatable = retry === 'same' || retry === 'leader';
+  if (!numbered) return effect === 'none' && isRepeatable ? 'repeat' : 'fail';
   // This attempt had no effect and no later one can. If it was the only attempt, the write can
   // safely be sent again.
   if (code === 'ERR_SESSION_LOST') return mayHaveRun ? 'fail' : 'newSession';
   if (code === 'ERR_REQUEST_NUMBER') return 'fail';
   if (effect === 'unknown') return 'repeat';
   // One node rejected one attempt, but an earlier attempt may still have been applied.
-  if (!isTemporary) return mayHaveRun && !isCommitted ? 'repeat' : 'fail';
+  if (!isRepeatable) return mayHaveRun && !isCommitted ? 'repeat' : 'fail';
   return isCommitted ? 'renumber' : 'repeat';
 }

@@ -1,8 +1,8 @@
 import { ClusterError } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import { Call } from './call.ts';
-import { isRetryable } from './reply-errors.ts';
 import type { Requests } from './requests.ts';
+import { isRetryable } from './temporary-errors.ts';
 
 const retryDelayMs = 100;
 

@@ -13,12 +13,15 @@ export {
 export { type JobRecordPlacement, locateJobRecord } from './job-records.ts';
 export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';
 export {
+  type OnceRecord,
   onceFileName,
   parseOnceRecord,
   parseScheduleRecord,
   type RunResult,
+  type ScheduledResult,
   type ScheduleRecord,
   scheduleFileName,
+  stoppedRunError,
 } from './schedule.ts';
 export {
   type Division,

@@ -1,4 +1,4 @@
-// The records of a schedule and of a step that runs once. docs/guides/jobs.md describes them.
+// The records of a schedule and of a step that runs once. docs/reference/jobs.md has their rules.
 import { isRecord, parseRecord } from '../../base/index.ts';
 
 /** Each is a file in the directory of the job's lock. */
@@ -13,6 +13,17 @@ export type RunResult = {
   readonly error: string | null;
 };
 
+/** The `error` of a run whose function could have seen a request to stop. */
+export const stoppedRunError = 'It was asked to stop';
+
+/** While an attempt has not ended, `endedMs` is its start, and `error` says so. */
+export type OnceRecord = RunResult & {
+  /** The token of that attempt's lock. */
+  readonly openToken?: number;
+};
+
+export type ScheduledResult = RunResult & { readonly dueMs: number };
+
 export type ScheduleRecord = {
   readonly expression: string;
   readonly timeZone: string;
@@ -25,7 +36,9 @@ export type ScheduleRecord = {
   /** How often it has started. */
   readonly attempts: number;
   readonly nextMs: number | null;
-  readonly last: (RunResult & { readonly dueMs: number }) | null;
+  readonly last: ScheduledResult | null;
+  /** The last attempt at the latest time that started and never succeeded. */
+  readonly givenUp?: ScheduledResult;
 };
 
 const timeMsMax = 2 ** 47;
@@ -39,8 +52,10 @@ const isRunResult = (value: unknown): value is RunResult & Record<string, unknow
   isTime(value['endedMs']) &&
   (value['error'] === null || typeof value['error'] === 'string');
 
+const isScheduledResult = (value: unknown): boolean => isRunResult(value) && isTime(value['dueMs']);
+
 /** Returns `null` for a damaged record. */
-export function parseOnceRecord(text: string): RunResult | null {
+export function parseOnceRecord(text: string): OnceRecord | null {
   const record = parseRecord(text);
   return isRunResult(record) ? record : null;
 }
@@ -53,6 +68,7 @@ export function parseScheduleRecord(text: string): ScheduleRecord | null {
     [expression, timeZone].every((one) => typeof one === 'string') &&
     [sinceMs, throughMs, attempts, openMs ?? 0, nextMs ?? 0].every(isTime) &&
     ![openMs, nextMs].includes(undefined) &&
-    (last === null || (isRunResult(last) && isTime(last['dueMs'])));
+    (last === null || isScheduledResult(last)) &&
+    (record['givenUp'] === undefined || isScheduledResult(record['givenUp']));
   return isValid ? (record as ScheduleRecord) : null;
 }

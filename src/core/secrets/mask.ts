@@ -51,16 +51,18 @@ export const maskSecretsInMessage = (text: string): string =>
 /** A colon before plain words continues a sentence, as in `invalid token: it has expired`. */
 const sentenceColon = /(?<=\w):(?= [A-Za-z][a-z]* [A-Za-z])/g;
 
-/** Also masks the values of secret fields, for a text that another program wrote, such as a check's output. */
-export const maskSecretsInReason = (text: string): string =>
-  replaceSpans(
-    text,
-    mergeSpans([
-      ...findSecretFields(text.replace(sentenceColon, ';')),
-      ...findSecretPatterns(text),
-    ]),
-    () => secretMask,
-  );
+/**
+ * Also masks the values of secret fields, for a text that another program wrote, such as a check's output.
+ * Returns the first `length` characters.
+ */
+export function maskSecretsInReason(text: string, length = text.length): string {
+  const searched = text.slice(0, length + lookaheadLength);
+  const spans = mergeSpans([
+    ...findSecretFields(searched.replace(sentenceColon, ';')),
+    ...findSecretPatterns(searched),
+  ]);
+  return replaceSpans(text.slice(0, length), spans, () => secretMask);
+}
 
 function mergeSpans(spans: Span[]): Span[] {
   const merged: { start: number; end: number }[] = [];

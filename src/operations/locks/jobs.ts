@@ -3,28 +3,32 @@ import { limits } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import {
   layoutFileName,
+  type OnceRecord,
   onceFileName,
   parseOnceRecord,
   parseScheduleRecord,
   type RunResult,
+  type ScheduledResult,
   type ScheduleRecord,
   scheduleFileName,
   shareDirectoryName,
   workersDirectoryName,
 } from '../../core/locks/index.ts';
 import { comparePaths, type Path } from '../../core/paths/index.ts';
-import { maskSecrets } from '../../core/secrets/index.ts';
+import { maskSecretsInReason } from '../../core/secrets/index.ts';
 import { readSharedJob, type SharedJobReport } from './shared-job.ts';
 
 /** A schedule, or a step that runs once. */
 export type RunReport = {
   readonly kind: 'schedule' | 'once';
   readonly path: string;
-  /** A schedule is `overdue` if no process has taken its time, and `failing` until that time succeeds. */
+  /** A schedule is `overdue` if no process has taken its time, and `failing` while that time is repeated. */
   readonly state: 'waiting' | 'running' | 'failing' | 'overdue' | 'done' | 'damaged';
   /** Such as `0 3 * * * UTC`. */
   readonly schedule: string | null;
   readonly last: (RunResult & { readonly dueMs?: number }) | null;
+  /** The latest time of a schedule that started and never succeeded. */
+  readonly givenUp: ScheduledResult | null;
   readonly nextMs: number | null;
 };
 
@@ -59,7 +63,7 @@ export async function readJobs(
     const path = toJobPath(file.path);
     if (path === null) continue;
     if (file.path.endsWith(onceFileName))
-      jobs.push(describeOnce(path, parseOnceRecord(file.text())));
+      jobs.push(await describeOnce(client, path, parseOnceRecord(file.text())));
     else if (!file.path.endsWith(scheduleFileName)) shared.add(path);
     else jobs.push(await describeSchedule(client, path, parseScheduleRecord(file.text()), nowMs));
   }
@@ -72,12 +76,22 @@ export async function readJobs(
 
 const mask = <Result extends RunResult>(result: Result | null): Result | null =>
   result?.error
-    ? { ...result, error: maskSecrets('', result.error, limits.jobErrorLengthMax) }
+    ? { ...result, error: maskSecretsInReason(result.error, limits.jobErrorLengthMax) }
     : result;
 
-function describeOnce(path: string, last: RunResult | null): RunReport {
-  const state = last === null ? 'damaged' : last.error === null ? 'done' : 'failing';
-  return { kind: 'once', path, state, schedule: null, last: mask(last), nextMs: null };
+const blank = { schedule: null, last: null, givenUp: null, nextMs: null };
+
+async function describeOnce(
+  client: Client,
+  path: string,
+  record: OnceRecord | null,
+): Promise<RunReport> {
+  const step = { ...blank, kind: 'once', path } as const;
+  if (record === null) return { ...step, state: 'damaged' };
+  const { openToken, ...last } = record;
+  if (openToken !== undefined && (await client.leader(path))?.token === openToken)
+    return { ...step, state: 'running' };
+  return { ...step, state: last.error === null ? 'done' : 'failing', last: mask(last) };
 }
 
 async function describeSchedule(
@@ -87,14 +101,14 @@ async function describeSchedule(
   nowMs: number,
 ): Promise<RunReport> {
   const kind = 'schedule';
-  if (record === null)
-    return { kind, path, state: 'damaged', schedule: null, last: null, nextMs: null };
-  const { expression, last, nextMs, openMs, timeZone } = record;
+  if (record === null) return { ...blank, kind, path, state: 'damaged' };
+  const { expression, givenUp = null, last, nextMs, openMs, timeZone } = record;
   let state: RunReport['state'] =
     nextMs !== null && nextMs + overdueMs < nowMs ? 'overdue' : 'waiting';
   if (openMs !== null) {
     const isHeld = (await client.leader(path)) !== null;
     state = !isHeld ? 'overdue' : last?.dueMs === openMs ? 'failing' : 'running';
   }
-  return { kind, path, state, schedule: `${expression} ${timeZone}`, last: mask(last), nextMs };
+  const schedule = `${expression} ${timeZone}`;
+  return { kind, path, state, schedule, last: mask(last), givenUp: mask(givenUp), nextMs };
 }

@@ -17,7 +17,7 @@ import {
   toShardName,
   workersDirectoryName,
 } from '../../core/locks/index.ts';
-import { maskSecrets } from '../../core/secrets/index.ts';
+import { maskSecretsInReason } from '../../core/secrets/index.ts';
 import { ignoreErrors } from '../errors.ts';
 import { walkPastDamage } from '../files/damaged.ts';
 
@@ -111,7 +111,7 @@ export async function readSharedJob(client: Client, path: string): Promise<Share
       sinceMs: holder?.by?.time ?? null,
       savedMs: savedMsByName.get(name) ?? null,
       failures: failures?.count ?? 0,
-      error: failures && maskSecrets('', failures.error, limits.jobErrorLengthMax),
+      error: failures && maskSecretsInReason(failures.error, limits.jobErrorLengthMax),
     };
   });
   const shardsByWorker = Map.groupBy(shards, ({ worker }) => worker);

@@ -73,6 +73,10 @@ export const renderJobs = (context: PageContext, report: ReportOf<'jobs'> | null
       },
       { title: 'next time', cell: (job) => job.kind !== 'share' && formatTime(job.nextMs) },
       {
+        title: 'given up',
+        cell: (job) => job.kind !== 'share' && formatTime(job.givenUp?.dueMs ?? null),
+      },
+      {
         title: 'last result',
         style: 'fill',
         cell: (job) => job.kind !== 'share' && renderLast(job),

@@ -1,13 +1,10 @@
 // Calls `close` at every step of each method that holds a lock, from before its first request to its last.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { beforeAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
-import { calendar } from '../../../src/client/connect/calendar.ts';
 import { waitForAbort } from '../../../src/io/async/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { outcomeOf, World } from '../world.ts';
-
-beforeAll(async () => void (await calendar.parse('* * * * *', 'UTC')));
 
 /** `work` takes the guard and the signal. `codes` are the errors that the reference allows before it is called. */
 const methods = {

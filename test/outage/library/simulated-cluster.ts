@@ -132,7 +132,7 @@ export class SimulatedCluster extends Stage implements Cluster {
     // An expression is a period in milliseconds.
     const calendar = {
       nowMs: () => this.world.nowMs,
-      parse: async (period) => (ms) => (Math.floor(ms / period) + 1) * period,
+      parse: (period) => (ms) => (Math.floor(ms / period) + 1) * period,
     };
     const deps = { calendar, dial: { connect }, clock: this.#clock, prng };
     const client = new Client(deps, { addresses, ...options });

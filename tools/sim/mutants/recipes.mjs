@@ -133,6 +133,13 @@ export const recipes = [
     edits: [['Math.min(localMs, nodeMs + nodeSlackMs)', 'localMs']],
   },
   {
+    id: 'job-records-stopped-run',
+    bug: "a function that returns for the caller's signal is recorded as done",
+    wanted: { shards: true },
+    file: 'src/client/jobs/attempt.ts',
+    edits: [['this.#runner.options.signal?.aborted === true ||', '']],
+  },
+  {
     id: 'lock-next-is-first',
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',

@@ -12,16 +12,19 @@ const toTime = (ms: number | null | undefined): string | null => (ms ? formatTim
 const listUnowned = ({ shards }: SharedJobReport): string[] =>
   shards.filter(({ worker }) => worker === null).map(({ name }) => name);
 
+const toResultJson = (result: RunReport['last']): Json =>
+  result && {
+    due: toTime(result.dueMs),
+    ended: toTime(result.endedMs),
+    worker: result.worker,
+    error: result.error,
+  };
+
 export function toJobJson(job: JobReport): Json {
   if (job.kind !== 'share') {
-    const { kind, last, nextMs, path, schedule, state } = job;
-    const result = last && {
-      due: toTime(last.dueMs),
-      ended: toTime(last.endedMs),
-      worker: last.worker,
-      error: last.error,
-    };
-    return { path, held: false, job: kind, state, schedule, last: result, next: toTime(nextMs) };
+    const { givenUp, kind, last, nextMs, path, schedule, state } = job;
+    const results = { last: toResultJson(last), givenUp: toResultJson(givenUp) };
+    return { path, held: false, job: kind, state, schedule, ...results, next: toTime(nextMs) };
   }
   const { each, path, shards, workers } = job;
   const toIds = (names: readonly string[]) => (each === null ? names.map(Number) : names);
@@ -81,9 +84,10 @@ export function formatSharedJob(job: SharedJobReport, showsAll: boolean, nowMs: 
 
 export const formatRuns = (runs: readonly RunReport[]): string =>
   formatTable([
-    ['JOB', 'SCHEDULE', 'STATE', 'NEXT', 'LAST RUN', 'WORKER', 'RESULT'],
-    ...runs.map(({ kind, last, nextMs, path, schedule, state }) => [
+    ['JOB', 'SCHEDULE', 'STATE', 'NEXT', 'GIVEN UP', 'LAST RUN', 'WORKER', 'RESULT'],
+    ...runs.map(({ givenUp, kind, last, nextMs, path, schedule, state }) => [
       ...[path, schedule ?? (kind === 'once' ? kind : '-'), state, toTime(nextMs) ?? '-'],
+      toTime(givenUp?.dueMs) ?? '-',
       ...[toTime(last?.endedMs) ?? '-', sanitiseProgramName(last?.worker ?? '-')],
       last === null ? '-' : (last.error ?? 'done'),
     ]),

@@ -1,14 +1,5 @@
 // Decides which time of a schedule is due. All times are Unix times in milliseconds.
-
-/** Returns the first time of an expression after `afterMs`, or `null` if there is none. */
-export type NextTime = (afterMs: number) => number | null;
-
-/** The wall clock, and the parser of cron expressions. */
-export type Calendar = {
-  readonly nowMs: () => number;
-  /** @throws TypeError for an invalid expression or zone. */
-  readonly parse: (expression: string, timeZone: string) => Promise<NextTime>;
-};
+import type { NextTime } from '../types.ts';
 
 export const catchUpModes = ['latest', 'all', 'none'] as const;
 export type CatchUp = (typeof catchUpModes)[number];

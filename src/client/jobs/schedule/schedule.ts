@@ -1,29 +1,20 @@
 // Implements `Namespace.schedule`. Every process wakes at a due time and takes the lock. The record then
 // tells it whether the time is still to run.
-import { backoffMs, errorMessage, rethrowAsPartial } from '../../../base/index.ts';
 import {
   parseScheduleRecord,
   type ScheduleRecord,
   scheduleFileName,
 } from '../../../core/locks/index.ts';
-import { forwardAbort, pause } from '../../../io/async/index.ts';
+import { pause } from '../../../io/async/index.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
-import {
-  captureOptions,
-  checkAbsolute,
-  checkFunction,
-  checkLeaseLength,
-  checkString,
-  scheduleRules,
-  warn,
-  warnEachTime,
-} from '../../common/index.ts';
-import { childPath, defaultLengthMs, type Lock } from '../../locks/index.ts';
-import { isTemporary } from '../../transport/index.ts';
-import { attempt, type Caller, toResult, writeRecord } from '../attempt.ts';
-import { isSurvivable, retryDelayMs } from '../job-errors.ts';
-import type { RunDeps, ScheduledRun, ScheduleOptions } from '../types.ts';
-import { catchUpModes, findDue, type NextTime } from './due.ts';
+import { captureOptions, checkString, scheduleRules, warn } from '../../common/index.ts';
+import type { Holder } from '../../locks/index.ts';
+import { RunRecord } from '../run-record.ts';
+import { checkJobArguments, Runner } from '../runner.ts';
+import type { JobDeps, NextTime } from '../types.ts';
+import { closeTime, decide, type OpenRecord, type Situation } from './decide.ts';
+import { catchUpModes } from './due.ts';
+import type { ScheduledRun, ScheduleOptions } from './types.ts';
 
 /** A node's time is cut to whole seconds, and two good clocks may differ a little. */
 const nodeSlackMs = 2000;
@@ -31,22 +22,18 @@ const nodeSlackMs = 2000;
 const clockCheckMs = 60_000;
 /** How long after a due time a process usually has the lock. */
 const wakeMsMax = 5000;
-const repeatMsMin = 1000;
-const repeatMsMax = 60_000;
+/** A shorter run is never reported as hung. */
+const hungMsMin = 60_000;
 
-type Schedule = Caller &
-  Required<Pick<ScheduleOptions, 'catchUp' | 'timeZone'>> & {
-    readonly expression: string;
-    readonly next: NextTime;
-    readonly task: (run: ScheduledRun) => unknown;
-    readonly stopped: AbortSignal;
-    readonly report: (error: unknown) => void;
-    /** On the monotonic clock. */
-    readonly startedAtMs: number;
-    hasRun: boolean;
-    /** The time of this process's previous turn. */
-    turnMs: number | null;
-  };
+type Schedule = Pick<Situation, 'catchUp' | 'expression' | 'next' | 'timeZone'> & {
+  readonly runner: Runner;
+  readonly file: RunRecord;
+  readonly task: (run: ScheduledRun) => unknown;
+  /** On the monotonic clock. */
+  readonly startedAtMs: number;
+  /** The time of this process's previous turn. */
+  turnMs: number | null;
+};
 
 /** When to take the lock again: once `waitMs` have passed, and the local clock shows `atMs`. */
 type Wake = { readonly waitMs: number; readonly atMs: number };
@@ -54,155 +41,156 @@ type Wake = { readonly waitMs: number; readonly atMs: number };
 const atOnce: Wake = { waitMs: 0, atMs: 0 };
 
 export async function schedule(
-  deps: RunDeps,
+  deps: JobDeps,
   [path, expression, task, given]: readonly [string, string, Schedule['task'], ScheduleOptions],
 ): Promise<void> {
-  const { calendar, client, clock, drainSignal, prng, processName: body } = deps;
+  const { calendar, clock } = deps;
   const startedAtMs = clock.now();
   const options = captureOptions(given, scheduleRules);
-  const { catchUp = 'latest', lengthMs = defaultLengthMs, onRetry, timeZone = 'UTC' } = options;
-  checkString(path, 'path');
-  checkAbsolute(path);
+  const { catchUp = 'latest', timeZone = 'UTC' } = options;
   checkString(expression, 'cron expression');
-  checkFunction(task, 'task');
+  checkJobArguments(path, task, options);
   checkString(timeZone, 'timeZone');
-  checkLeaseLength(lengthMs, 'lengthMs');
-  if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
   if (!catchUpModes.includes(catchUp))
     throw new TypeError(`"catchUp" must be "latest", "all" or "none", not ${String(catchUp)}`);
-  const next = await calendar.parse(expression, timeZone);
-  const report = (error: unknown): void => {
-    if (onRetry !== undefined) onRetry(error);
-    else if (!isTemporary(error)) warnEachTime(`The schedule "${path}": ${errorMessage(error)}`);
-  };
-  const stop = new AbortController();
-  const { signal } = stop;
-  for (const cause of [options.signal, drainSignal]) if (cause) forwardAbort(stop, cause);
-  const parts = { deps, path, expression, timeZone, catchUp, next, task, report, startedAtMs };
-  const job: Schedule = {
-    ...parts,
-    cancel: options.signal,
-    lengthMs,
-    stopped: signal,
-    hasRun: false,
-    turnMs: null,
-  };
+  const next = calendar.parse(expression, timeZone);
+  const runner = new Runner(deps, path, options);
+  const file = new RunRecord(runner, scheduleFileName);
+  const times = { catchUp, expression, next, timeZone };
+  const job = { ...times, file, runner, startedAtMs, task, turnMs: null };
+  const { stopped } = runner;
 
-  try {
-    for (let failures = 0, hasStarted = false; !signal.aborted;) {
-      const queuedAtMs = clock.now();
-      try {
-        const turn = (lock: Lock): Promise<Wake> => takeTurn(job, lock, queuedAtMs);
-        const { atMs, waitMs } = await client.withLock(path, turn, {
-          body,
-          lengthMs: job.lengthMs,
-          signal,
-        });
-        [failures, hasStarted] = [0, true];
-        if (waitMs > 0) await pause(clock, Math.min(waitMs, clockCheckMs), signal);
-        while (!signal.aborted && calendar.nowMs() < atMs)
-          await pause(clock, Math.min(atMs - calendar.nowMs(), clockCheckMs), signal);
-      } catch (error) {
-        if (signal.aborted) return;
-        if (!(hasStarted ? isSurvivable(error) : isTemporary(error))) throw error;
-        report(error);
-        await pause(clock, retryDelayMs(failures++, error, prng), signal);
-      }
-    }
-  } catch (error) {
-    if (job.hasRun) rethrowAsPartial(error);
-    throw error;
-  } finally {
-    // Removes the listeners from the two signals.
-    stop.abort();
-  }
+  await file.runJob(async () => {
+    const queuedAtMs = clock.now();
+    const { atMs, waitMs } = await file.withLock((holder) => takeTurn(job, holder, queuedAtMs));
+    if (waitMs > 0) await pause(clock, Math.min(waitMs, clockCheckMs), stopped);
+    while (!stopped.aborted && calendar.nowMs() < atMs)
+      await pause(clock, Math.min(atMs - calendar.nowMs(), clockCheckMs), stopped);
+    return null;
+  });
 }
 
 /** Makes at most one attempt. */
-async function takeTurn(job: Schedule, lock: Lock, queuedAtMs: number): Promise<Wake> {
-  const { catchUp, deps, expression, next, path, stopped: signal, timeZone } = job;
-  const { calendar, client, clock } = deps;
-  const recordPath = childPath(path, scheduleFileName);
-  const [{ file }, entry] = await Promise.all([
-    client.read(recordPath, { signal }),
-    client.read(lock.path, { signal }),
-  ]);
+async function takeTurn(job: Schedule, holder: Holder, queuedAtMs: number): Promise<Wake> {
+  const { file, next, runner } = job;
+  const { calendar, client, clock } = runner.deps;
+  // Reading the record may write it, which must not outlast the lock if the other read fails.
+  const reading = file.read(holder);
+  const [text, entry] = await Promise.all([
+    reading,
+    client.read(holder.entry.path, { signal: runner.stopped }),
+  ]).finally(() => reading);
   const localMs = calendar.nowMs();
   const stampMs = entry.file?.by?.time;
   const nodeMs = stampMs ? stampMs + clock.now() - queuedAtMs : localMs;
+  const nowMs = Math.floor(Math.min(localMs, nodeMs + nodeSlackMs));
+  const startMs = Math.floor(nowMs - (clock.now() - job.startedAtMs));
+  const record = loadRecord(job, text, { localMs, nodeMs, nowMs, startMs });
+  job.turnMs = nowMs;
+
+  const step = decide(record, { ...job, former: parseFormer(job, record), nowMs, startMs });
+  if (step.kind === 'sleep') {
+    const updated = JSON.stringify(step.record);
+    if (updated !== text) await file.write(holder, updated);
+    const atMs = step.record.nextMs ?? Number.POSITIVE_INFINITY;
+    // A record in the future may be deleted meanwhile.
+    return { waitMs: atMs - nowMs, atMs: Math.min(atMs, next(localMs) ?? atMs) };
+  }
+  if (step.kind === 'giveUp') {
+    await giveUp(job, holder, step.record, nowMs);
+    return atOnce;
+  }
+  // Under the lock, so that the delay holds for all processes together.
+  if (step.delayMs > 0) await pause(clock, step.delayMs, runner.stopped, holder.entry.lost);
+  if (step.kind === 'run' && !runner.stopped.aborted && !holder.entry.isLost)
+    await run(job, holder, step.record, nowMs + step.delayMs);
+  return atOnce;
+}
+
+/** Returns the stored record, or else a new one. Warns of wrong clocks. */
+function loadRecord(
+  { expression, file, runner, timeZone, turnMs }: Schedule,
+  text: string | null,
+  { localMs, nodeMs, nowMs, startMs }: Record<'localMs' | 'nodeMs' | 'nowMs' | 'startMs', number>,
+): ScheduleRecord {
+  const { path } = runner;
+  const fasterMs = Math.floor(Math.max(localMs, nodeMs));
   const isClockWrong = Math.abs(localMs - nodeMs) > clockCheckMs;
   if (isClockWrong)
     warn(
       `The schedule "${path}" waits for the slower of two clocks: this machine's is more than a minute ${localMs > nodeMs ? 'ahead of' : 'behind'} the node's; correct the one that is wrong`,
     );
-  const nowMs = Math.floor(Math.min(localMs, nodeMs + nodeSlackMs));
-  const startMs = Math.floor(nowMs - (clock.now() - job.startedAtMs));
-  const stored = file && parseScheduleRecord(file.text());
-  if (file !== null && stored === null)
-    job.report(new Error(`"${recordPath}" was damaged, so the schedule starts with its next time`));
-  const own = { expression, timeZone };
-  // A record that was deleted or damaged may have had runs since this process started.
-  const throughMs = job.turnMs === null ? startMs : Math.max(job.turnMs, nowMs - wakeMsMax);
-  job.turnMs = nowMs;
-  const sinceMs = isClockWrong ? Math.floor(Math.max(localMs, nodeMs)) : throughMs;
-  const blank = { sinceMs, throughMs, openMs: null, attempts: 0, nextMs: null, last: null };
-  let record: ScheduleRecord = stored ?? { ...own, ...blank };
-  const find = (times: NextTime, untilMs: number): number | null =>
-    record.sinceMs > nowMs
-      ? findDue(times, 'none', { afterMs: record.throughMs, untilMs, nowMs })
-      : findDue(times, catchUp, {
-          afterMs: Math.max(record.sinceMs, record.throughMs),
-          untilMs,
-          nowMs,
-        });
-  if (record.throughMs > Math.max(localMs, nodeMs) + clockCheckMs)
+  const stored = text === null ? null : parseScheduleRecord(text);
+  if (stored !== null && stored.throughMs > fasterMs + clockCheckMs)
     warn(
-      `The schedule "${path}" is recorded as done until ${formatTimestamp(record.throughMs)}, which is in the future; check the clocks, and if that record is wrong, delete "${recordPath}"`,
+      `The schedule "${path}" is recorded as done until ${formatTimestamp(stored.throughMs)}, which is in the future; check the clocks, and if that record is wrong, delete "${file.path}"`,
     );
-
-  let dueMs = record.openMs;
-  if (dueMs === null && (record.expression !== expression || record.timeZone !== timeZone)) {
-    // The time before this process started belongs to the recorded expression.
-    const former = await calendar.parse(record.expression, record.timeZone).catch(() => null);
-    dueMs = former && find(former, startMs);
-    if (dueMs === null)
-      record = { ...record, ...own, throughMs: Math.max(record.throughMs, startMs) };
+  if (stored !== null) return stored;
+  if (text !== null) {
+    const message = `"${file.path}" was damaged, so the schedule starts with its next time`;
+    runner.report({ error: new Error(message) });
   }
-  dueMs ??= find(next, nowMs);
-  if (dueMs !== null) return run(job, lock, { ...record, openMs: dueMs });
+  // A record that was deleted or damaged may have had runs since this process started.
+  const throughMs = turnMs === null ? startMs : Math.max(turnMs, nowMs - wakeMsMax);
+  const sinceMs = isClockWrong ? fasterMs : throughMs;
+  const blank = { openMs: null, attempts: 0, nextMs: null, last: null };
+  return { expression, timeZone, sinceMs, throughMs, ...blank };
+}
 
-  const nextMs = next(Math.max(record.throughMs, nowMs));
-  record = { ...record, nextMs };
-  if (JSON.stringify(record) !== file?.text()) await writeRecord(deps, lock, recordPath, record);
-  const atMs = nextMs ?? Number.POSITIVE_INFINITY;
-  // A record in the future may be deleted meanwhile.
-  return { waitMs: atMs - nowMs, atMs: Math.min(atMs, next(localMs) ?? atMs) };
+/** Returns `null` for this process's own expression, and for one that this release rejects. */
+function parseFormer(job: Schedule, { expression, timeZone }: ScheduleRecord): NextTime | null {
+  if (expression === job.expression && timeZone === job.timeZone) return null;
+  try {
+    return job.runner.deps.calendar.parse(expression, timeZone);
+  } catch {
+    return null;
+  }
 }
 
 async function run(
-  job: Schedule,
-  lock: Lock,
-  record: ScheduleRecord & { readonly openMs: number },
-): Promise<Wake> {
-  const { deps, next, path, stopped } = job;
+  { file, next, runner, task }: Schedule,
+  holder: Holder,
+  record: OpenRecord,
+  nowMs: number,
+): Promise<void> {
   const { attempts, openMs: dueMs } = record;
-  // Under the lock, so that the delay holds for all processes together.
-  if (attempts > 0)
-    await pause(deps.clock, backoffMs(attempts - 1, repeatMsMin, repeatMsMax), stopped, lock.lost);
-  if (stopped.aborted || lock.isLost) return atOnce;
-  const recordPath = childPath(path, scheduleFileName);
   const started = { ...record, attempts: attempts + 1, nextMs: next(dueMs) };
-  await writeRecord(deps, lock, recordPath, started);
-  job.hasRun = true;
-  // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
-  const due = new Date(dueMs);
-  const outcome = await attempt(job, lock, (given) => job.task(Object.assign(given, { due })));
-  const last = { ...toResult(deps, outcome), dueMs };
-  const done = outcome.kind === 'done' && { throughMs: dueMs, openMs: null, attempts: 0 };
-  try {
-    await writeRecord(deps, lock, recordPath, { ...started, ...done, last });
-  } finally {
-    if (outcome.kind === 'failed') job.report(outcome.error);
-  }
-  return atOnce;
+  const hungMs = Math.max(hungMsMin, (started.nextMs ?? Number.POSITIVE_INFINITY) - nowMs);
+  const reportHang = (): void => {
+    const text = `The run for ${formatTimestamp(dueMs)} has lasted ${Math.round(hungMs / 1000)} s, and later times wait for it; if it hangs, restart this process, and limit its runs with "runTimeoutMs"`;
+    runner.report({ error: new Error(text) });
+  };
+  const outcome = await file.attempt(holder, {
+    started,
+    toEnded: (result) => ({
+      ...(result.error === null ? closeTime(started) : started),
+      last: { ...result, dueMs },
+    }),
+    work: (given, attempt) => {
+      attempt.after(hungMs, reportHang);
+      // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
+      return task(Object.assign(given, { due: new Date(dueMs) }));
+    },
+  });
+  if (outcome.kind === 'done') return;
+  const setback = outcome.kind === 'failed' ? outcome : runner.toLoss(holder);
+  if (setback !== null) runner.report(setback);
+}
+
+async function giveUp(
+  { file, runner }: Schedule,
+  holder: Holder,
+  record: OpenRecord,
+  nowMs: number,
+): Promise<void> {
+  const { attempts, openMs: dueMs } = record;
+  const { processName: worker } = runner.deps;
+  const last =
+    record.last?.dueMs === dueMs
+      ? record.last
+      : { worker, endedMs: nowMs, error: 'It was interrupted', dueMs };
+  await file.write(holder, JSON.stringify({ ...closeTime(record), last, givenUp: last }));
+  const count = attempts === 1 ? '1 attempt' : `${attempts} attempts`;
+  const text = `The run for ${formatTimestamp(dueMs)} is given up after ${count}, because a later time is due; with "catchUp: 'all'", later times would wait for it`;
+  runner.report({ error: new Error(text) });
 }

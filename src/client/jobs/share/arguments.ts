@@ -2,16 +2,15 @@ import { isRecord, limits, truncateForMessage } from '../../../base/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
 import {
   captureOptions,
-  checkAbsolute,
   checkDuration,
   checkFunction,
   checkInteger,
-  checkLeaseLength,
   checkString,
   eachRules,
   shareRules,
 } from '../../common/index.ts';
 import { defaultLengthMs } from '../../locks/index.ts';
+import { checkJobArguments } from '../runner.ts';
 import type { Job, ShardTask, ShareOptions } from './types.ts';
 
 /** Returns a copy of the options. @throws TypeError or RangeError. */
@@ -22,14 +21,11 @@ export function checkShareArguments(
   given: ShareOptions<number | string>,
 ): Pick<Job, 'each' | 'options'> & { readonly count: number } {
   const options = captureOptions(given, shareRules);
-  const { lengthMs = defaultLengthMs, convert, name, onRetry } = options;
-  checkString(path, 'path');
-  checkAbsolute(path);
+  const { lengthMs = defaultLengthMs, convert, name } = options;
+  checkJobArguments(path, task, options);
   const division = isRecord(shards)
     ? { count: limits.shardsMax, each: checkEach(shards) }
     : { count: checkCount(shards), each: null };
-  checkFunction(task, 'task');
-  if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
   if (convert !== undefined) checkFunction(convert, 'convert option');
   if (name !== undefined && checkString(name, 'name', limits.shareNameLengthMax) === '""')
     throw new TypeError('The name is empty; pass one that only this worker has, or omit it');
@@ -37,7 +33,7 @@ export function checkShareArguments(
     if (options[key] !== undefined) checkDuration(options[key], key);
   if (options.restartMs !== undefined && name === undefined)
     throw new TypeError('"restartMs" needs a "name", by which the restarted worker is recognised');
-  return { ...division, options: { ...options, lengthMs: checkLeaseLength(lengthMs, 'lengthMs') } };
+  return { ...division, options: { ...options, lengthMs } };
 }
 
 function checkCount(count: number): number {

@@ -1,11 +1,12 @@
 // Knows the workers of a job, and keeps the plan current. Any worker may write the plan, so a
 // crash never waits for a planner to be replaced.
+
 import { parseRecord } from '../../../base/index.ts';
 import type { ShareWorker } from '../../../core/locks/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import { warn } from '../../common/index.ts';
 import { put, when } from '../../data/index.ts';
-import { isSurvivable, retryDelayMs } from '../job-errors.ts';
+import { toSetback } from '../runner.ts';
 import type { Membership } from './membership.ts';
 import { toPlanPath, toWorkersDirectory } from './paths.ts';
 import { assignShards, findOwnShards, formatPlan, type Plan, parsePlan } from './plan.ts';
@@ -62,7 +63,7 @@ export class Fleet {
   }
 
   update(): void {
-    const { clock, wallMs, worker: own } = this.#job;
+    const { calendar, clock, worker: own } = this.#job;
     const { view } = this.#member;
     const file = view.get(toPlanPath(this.#job));
     if ((file?.revision ?? 0) !== this.#stored.revision) {
@@ -75,7 +76,7 @@ export class Fleet {
         this.#presentByName.getOrInsert(one.name, { ...one, path });
     const recorded = parseRecord(view.get(this.#awayPath)?.text() ?? '') ?? {};
     const createAbsence = (name: string, restartMs: number): Absence => {
-      const nowMs = Math.floor(wallMs());
+      const nowMs = Math.floor(calendar.nowMs());
       const sinceMs = Math.min(nowMs, Number(recorded[name]) || nowMs);
       const leftMs = Math.max(sinceMs + restartMs - nowMs, this.#graceMs);
       return { sinceMs, deadlineMs: clock.now() + leftMs };
@@ -152,9 +153,7 @@ export class Fleet {
       this.#failures = 0;
     } catch (error) {
       if (signal.aborted) return;
-      if (!isSurvivable(error)) throw error;
-      this.#job.report(error, null);
-      await pause(this.#job.clock, retryDelayMs(this.#failures++, error, this.#job.prng), signal);
+      await this.#job.runner.backOff(toSetback(error), this.#failures++, { signal });
       this.#changed.abort();
     }
   }

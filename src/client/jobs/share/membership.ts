@@ -32,7 +32,7 @@ export class Membership {
     this.view = new JobView(job);
     this.shards = new ShardList(job);
     this.queueClient = { ...job.client, watch: (...args) => this.view.watchEntry(...args) };
-    forwardAbort(this.#ended, job.stopped);
+    forwardAbort(this.#ended, job.runner.stopped);
   }
 
   /** Aborted, with the reason, when the worker must stop or join again. */

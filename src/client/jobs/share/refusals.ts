@@ -1,8 +1,9 @@
 // The shards that keep failing on this worker. Its entry lists them, so that other workers run them.
+
 import { backoffMs } from '../../../base/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import type { QueueEntry } from '../../locks/index.ts';
-import { isSurvivable, retryDelayMs } from '../job-errors.ts';
+import { toSetback } from '../runner.ts';
 import type { Fleet } from './fleet.ts';
 import type { Job } from './types.ts';
 
@@ -65,7 +66,7 @@ export class Refusals {
 
   /** Keeps the worker's entry current, until `signal` is aborted. */
   async keepPublishing({ guard, lease, path }: QueueEntry, signal: AbortSignal): Promise<void> {
-    const { client, clock, prng, report, worker } = this.#job;
+    const { client, clock, runner, worker } = this.#job;
     let published: string | null = JSON.stringify(worker);
     for (let failures = 0; ;) {
       await pause(clock, trialMsMax, signal, this.#changed.signal);
@@ -78,10 +79,8 @@ export class Refusals {
         [published, failures] = [body, 0];
       } catch (error) {
         if (signal.aborted) return;
-        if (!isSurvivable(error)) throw error;
         published = null;
-        report(error, null);
-        await pause(clock, retryDelayMs(failures++, error, prng), signal);
+        await runner.backOff(toSetback(error), failures++, { signal });
         this.#changed.abort();
       }
     }

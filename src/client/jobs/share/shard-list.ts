@@ -95,10 +95,9 @@ export class ShardList {
     });
     if (files[0] === undefined) return;
     const advice = `name one file in each, such as "${glob}/${files[0].path.split('/').slice(glob.split('/').length).join('/')}"`;
-    this.#job.report(
-      new Error(`"${glob}" matches only directories, which have no shard; ${advice}`),
-      null,
-    );
+    this.#job.runner.report({
+      error: new Error(`"${glob}" matches only directories, which have no shard; ${advice}`),
+    });
   }
 
   #add(name: string, id: number): void {
@@ -108,10 +107,9 @@ export class ShardList {
       return;
     }
     const rule = `a name has 1 to ${limits.shardNameLengthMax} characters; rename the file`;
-    this.#job.report(
-      new Error(`"${truncateForMessage(name)}" has no shard, because ${rule}`),
-      null,
-    );
+    this.#job.runner.report({
+      error: new Error(`"${truncateForMessage(name)}" has no shard, because ${rule}`),
+    });
   }
 
   #checkLimit(glob: string): void {
@@ -120,6 +118,6 @@ export class ShardList {
     this.#isOverLimit = size > limits.shardsMax;
     if (wasOverLimit || !this.#isOverLimit) return;
     const text = `${size} files match "${glob}", but only the oldest ${limits.shardsMax} have a shard, which is the limit; divide the job. "doozer locks" lists the others`;
-    this.#job.report(new RangeError(text), null);
+    this.#job.runner.report({ error: new RangeError(text) });
   }
 }

@@ -1,15 +1,12 @@
 // Implements `Namespace.share`: keeps one worker in the job, and runs the shards that the plan gives it.
-import { errorMessage, getErrorCode, rethrowAsPartial } from '../../../base/index.ts';
-import { forwardAbort, pause, waitForAbort } from '../../../io/async/index.ts';
-import { warnEachTime } from '../../common/index.ts';
+
+import { getErrorCode } from '../../../base/index.ts';
+import { forwardAbort, waitForAbort } from '../../../io/async/index.ts';
 import { WatchRefusedError } from '../../data/index.ts';
-import type { LockHolders, QueueEntry } from '../../locks/index.ts';
-import { isCausedByClose } from '../../locks/index.ts';
-import type { Requests } from '../../transport/index.ts';
+import type { QueueEntry } from '../../locks/index.ts';
 import { isTemporary } from '../../transport/index.ts';
-import { isSurvivable, retryDelayMs } from '../job-errors.ts';
-import type { Calendar } from '../schedule/due.ts';
-import { measureLastStall } from '../stall.ts';
+import { Runner, type Setback } from '../runner.ts';
+import type { JobDeps } from '../types.ts';
 import { checkShareArguments } from './arguments.ts';
 import { Fleet } from './fleet.ts';
 import { adoptLayout } from './layout.ts';
@@ -20,83 +17,52 @@ import { runShard } from './run-shard.ts';
 import type { Job } from './types.ts';
 
 export async function share(
-  components: {
-    readonly calendar: Calendar;
-    readonly drainController: AbortController;
-    readonly holders: LockHolders;
-    readonly processName: string;
-    readonly requests: Requests;
-  },
-  client: Job['client'],
+  deps: JobDeps,
   args: Parameters<typeof checkShareArguments>,
 ): Promise<void> {
-  const { calendar, drainController, holders, requests } = components;
-  const { clock, connections, prng } = requests.deps;
+  const { client, prng, processName } = deps;
   const [path, , task] = args;
   const { count, each, options } = checkShareArguments(...args);
-  const name = options.name ?? `${components.processName} ${prng.below(2 ** 30).toString(36)}`;
-  const stop = new AbortController();
-  const failures: unknown[] = [];
-  const fail = (error: unknown): void => {
-    if (!(connections.isClosed && isCausedByClose(error))) failures.push(error);
-    stop.abort();
-  };
-  const report = (error: unknown, shard: string | null): void => {
-    try {
-      if (options.onRetry !== undefined)
-        options.onRetry(error, shard !== null && each === null ? Number(shard) : shard);
-      else if (!isTemporary(error))
-        warnEachTime(
-          `${shard === null ? 'The job' : `Shard ${shard} of`} "${path}": ${errorMessage(error)}`,
-        );
-    } catch (thrown) {
-      fail(thrown);
-    }
-  };
-  const division = { count, ...(each !== null && { each: client.toAbsolute(each) }) };
+  const { onRetry } = options;
+  const toShardId = (name: string): number | string => (each === null ? Number(name) : name);
+  const runner = new Runner(deps, path, {
+    ...options,
+    onRetry:
+      onRetry && ((error, shard) => onRetry(error, shard === undefined ? null : toShardId(shard))),
+  });
   const worker = {
-    name,
-    ...division,
+    name: options.name ?? `${processName} ${prng.below(2 ** 30).toString(36)}`,
+    count,
+    ...(each !== null && { each: client.toAbsolute(each) }),
     restartMs: options.restartMs ?? 0,
     isLeaving: false,
     refused: [],
   };
-  const deps = { client, clock, holders, prng, wallMs: calendar.nowMs };
-  const job = { ...deps, each, fail, options, path, report, stopped: stop.signal, task, worker };
-  if (options.signal) forwardAbort(stop, options.signal);
-  forwardAbort(stop, drainController.signal);
+  const job = { ...deps, each, options, path, runner, task, worker };
 
   /** It ends only after the next join, so that the other workers never see this one absent. */
   let previous: Membership | null = null;
-  let hasWorked = false;
-  for (let attempt = 0; !stop.signal.aborted; attempt++) {
+  async function joinAndWork(): Promise<Setback | null> {
     const member = new Membership(job);
     try {
       const entry = await member.join();
       void previous?.close();
       previous = member;
       const checkpointsDirectory = await adoptLayout(job, member, entry);
-      const isRejoining = hasWorked;
-      [attempt, hasWorked] = [0, true];
+      const isRejoining = runner.hasEffect;
+      runner.hasEffect = true;
       await work(job, member, { entry, checkpointsDirectory, isRejoining });
+      return null;
     } catch (thrown) {
       const isInterrupted = member.signal.aborted && getErrorCode(thrown) === 'ERR_CANCELLED';
       const error: unknown = isInterrupted ? member.signal.reason : thrown;
       if (member !== previous) await member.close();
-      if (stop.signal.aborted || getErrorCode(error) === 'ERR_STOPPED') break;
-      const isRefused = error instanceof WatchRefusedError;
-      if (isRefused) void previous?.close();
-      if (isRefused || (hasWorked ? isSurvivable(error) : isTemporary(error))) report(error, null);
-      else fail(error);
-      await pause(clock, retryDelayMs(attempt, error, prng), stop.signal);
+      if (!(error instanceof WatchRefusedError)) throw error;
+      void previous?.close();
+      return { error };
     }
   }
-  // Removes the listeners from the two signals.
-  stop.abort();
-  await previous?.close();
-  if (failures.length === 0) return;
-  if (hasWorked) rethrowAsPartial(failures[0]);
-  throw failures[0];
+  await runner.run(() => runner.repeat(joinAndWork).finally(() => previous?.close()));
 }
 
 type Place = {
@@ -111,7 +77,8 @@ type Place = {
  * @throws ERR_LOCK_LOST or ERR_NO_LEASE if it must join again.
  */
 async function work(job: Job, member: Membership, place: Place): Promise<void> {
-  const { client, clock, each, stopped, worker } = job;
+  const { client, clock, each, runner, worker } = job;
+  const { stopped } = runner;
   const { checkpointsDirectory, entry, isRejoining } = place;
   const { shards, signal } = member;
   const fleet = new Fleet(job, member, entry.path, isRejoining);
@@ -155,7 +122,7 @@ async function work(job: Job, member: Membership, place: Place): Promise<void> {
     fleet.keepPlanning(signal),
     refusals.keepTrying(fleet, signal),
     refusals.keepPublishing(entry, signal),
-    watchForStall(job, signal),
+    runner.watchForStall(signal, () => !stopped.aborted && isTemporary(signal.reason)),
     ...(each === null ? [] : [orphans.keepChecking(each, () => fleet.isOldest, signal)]),
   ].map((duty) => duty.catch(member.end));
   await waitForAbort(signal);
@@ -166,14 +133,4 @@ async function work(job: Job, member: Membership, place: Place): Promise<void> {
     stopped.aborted && !entry.isLost && client.set(path, leaving, { guard, lease }).catch(() => 0);
   await Promise.all([...duties, announcing, ...runByName.values()]);
   signal.throwIfAborted();
-}
-
-/** Reports a stall of the process that has cost the worker its lease. */
-async function watchForStall(job: Job, signal: AbortSignal): Promise<void> {
-  const { clock, options, stopped } = job;
-  const { lengthMs } = options;
-  const longestMs = await measureLastStall(clock, lengthMs, signal);
-  if (stopped.aborted || longestMs === 0 || !isTemporary(signal.reason)) return;
-  const text = `The process stalled for up to ${longestMs} ms, so its lease of ${lengthMs} ms ended, and the work since each shard's last save is repeated; keep tasks from blocking the event loop, or raise "lengthMs"`;
-  job.report(new Error(text, { cause: signal.reason }), null);
 }

@@ -1,9 +1,9 @@
-import type { Prng } from '../../../base/index.ts';
 import type { ShareWorker } from '../../../core/locks/index.ts';
-import type { Clock } from '../../../io/interfaces/index.ts';
-import type { CallOptions, EventOptions, ReadOptions } from '../../common/index.ts';
-import type { FileContent, FileStat, LeaseOptions } from '../../data/index.ts';
-import type { Lock, LockHolders, QueueClient } from '../../locks/index.ts';
+import type { CallOptions } from '../../common/index.ts';
+import type { FileContent } from '../../data/index.ts';
+import type { Lock } from '../../locks/index.ts';
+import type { Runner } from '../runner.ts';
+import type { JobDeps, JobOptions } from '../types.ts';
 
 /** One shard of a job, for one run of its task. */
 export type NamedShard = Pick<Lock, 'guard' | 'token'> & {
@@ -44,9 +44,7 @@ export type CheckpointConverter = (
 ) => NewCheckpoints | PromiseLike<NewCheckpoints>;
 
 /** The options of `Namespace.share`. */
-export type ShareOptions<ShardId = number> = EventOptions & {
-  /** How long another process waits to take over if this one dies. Defaults to 10,000 ms. */
-  readonly lengthMs?: number;
+export type ShareOptions<ShardId = number> = JobOptions & {
   /** Identifies this worker across restarts. A second worker with the same name stands by. Unique by default. */
   readonly name?: string;
   /** How long this worker's shards wait for its return before they move. It requires a `name`. */
@@ -64,31 +62,13 @@ export type ShareOptions<ShardId = number> = EventOptions & {
   readonly onRetry?: (error: unknown, shard: ShardId | null) => void;
 };
 
-type Fenced = Pick<Lock, 'guard'> & EventOptions;
-
 /** One call of `share`. */
-export type Job = {
-  readonly client: QueueClient & {
-    delete(path: string, options: Fenced): Promise<number>;
-    deleteTree(path: string, options: Fenced): Promise<number>;
-    revision(options: EventOptions): Promise<number>;
-    set(path: string, body: Uint8Array | string, options: LeaseOptions & Fenced): Promise<number>;
-    stat(path: string, options: ReadOptions): Promise<FileStat | null>;
-  };
-  readonly clock: Clock;
-  readonly wallMs: () => number;
-  readonly prng: Prng;
-  readonly holders: LockHolders;
+export type Job = JobDeps & {
+  readonly runner: Runner;
   readonly path: string;
   /** The glob of the files that have a shard each, in the caller's namespace. */
   readonly each: string | null;
   readonly worker: ShareWorker;
   readonly task: ShardTask;
   readonly options: ShareOptions<number | string> & { readonly lengthMs: number };
-  /** Aborted when the worker leaves for good. */
-  readonly stopped: AbortSignal;
-  /** Stops the worker, and makes the call reject. */
-  readonly fail: (error: unknown) => void;
-  /** Reports an error that the worker survives. */
-  readonly report: (error: unknown, shardName: string | null) => void;
 };

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { findDue } from '../../../src/client/jobs/schedule/due.ts';
-import { scale } from '../../support/scale.ts';
+import { findDue } from '../../../../src/client/jobs/schedule/due.ts';
+import { scale } from '../../../support/scale.ts';
 
 it('finds the first, the latest and a recent time, as a full list does', async () => {
   const seconds = fc.uniqueArray(fc.nat(400));

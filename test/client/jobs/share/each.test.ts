@@ -1,6 +1,6 @@
 // A shard for each file.
 import { beforeEach, expect, it } from 'vitest';
-import { isExpiry, limits } from '../../../src/base/index.ts';
+import { isExpiry, limits } from '../../../../src/base/index.ts';
 import {
   advance,
   layout,

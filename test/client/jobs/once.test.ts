@@ -68,9 +68,10 @@ it('reports no success for work that returned on its signal', async () => {
 
 it('repeats work that blocks the process beyond its lease with a longer one, and says so', async () => {
   const warnings = collectWarnings();
-  const block = ({ guard }) => {
+  const block = ({ guard, signal }) => {
     world.clock.jump(3500);
     if (world.of('enqueue').at(-1).lengthMs < 3500) world.cluster.delete(guard.path);
+    signal.throwIfAborted();
   };
   const { result } = call('a', block, { lengthMs: 2000 });
   await advance(8000);
@@ -79,6 +80,40 @@ it('repeats work that blocks the process beyond its lease with a longer one, and
     undefined,
     [expect.stringMatching(/stalled .* 3500 ms.* "lengthMs"/)],
   ]);
+});
+
+it('aborts and fences work after runTimeoutMs, and lets the next caller try', async () => {
+  let first;
+  const hang = (run) => {
+    first = run;
+    return new Promise(() => {});
+  };
+  const [a, b] = [call('a', hang, { runTimeoutMs: 3000 }), call('b')];
+  await advance(2800);
+  expect([runs, first.signal.aborted]).toEqual([['a'], false]);
+  await advance(600);
+  expect([runs, first.signal.reason, b.result.of()]).toEqual([
+    ['a', 'b'],
+    a.result.of(),
+    undefined,
+  ]);
+  expect(a.result.of()).toMatchObject({ code: 'ERR_TIMEOUT', effect: 'unknown' });
+  const write = a.client.set('/out', '', { guard: first.guard });
+  expect(await world.outcomeAfter(100, write)).toMatchObject({ code: 'ERR_LOCK_LOST' });
+});
+
+it('rejects with the timeout of a lock that the work waits for', async () => {
+  const other = world.client({}, ++seed);
+  await other.lock('/busy');
+  const a = call('a', () => a.client.lock('/busy', { timeoutMs: 1000 }));
+  await advance(3000);
+  expect([runs, a.result.of().isHeld]).toEqual([['a'], true]);
+});
+
+it('fails if its work waits for its own lock', async () => {
+  const a = call('a', async () => void (await a.client.lock('/step')));
+  await advance(4000);
+  expect(a.result.of().message).toContain('not reentrant');
 });
 
 it('does not take a generator for work that is done', async () => {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { outcomeOf } from '../world.ts';
+import { outcomeOf } from '../../world.ts';
 import {
   advance,
   layout,

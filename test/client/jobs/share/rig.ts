@@ -1,8 +1,8 @@
 // Workers of the job /job in a fake cluster.
 import { expect } from 'vitest';
-import { waitForAbort } from '../../../src/io/async/index.ts';
-import { collectWarnings } from '../warnings.ts';
-import { outcomeOf, World } from '../world.ts';
+import { waitForAbort } from '../../../../src/io/async/index.ts';
+import { collectWarnings } from '../../warnings.ts';
+import { outcomeOf, World } from '../../world.ts';
 
 export let world: World;
 /** Every call of a task, in order. */

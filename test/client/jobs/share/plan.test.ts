@@ -4,9 +4,9 @@ import {
   assignShards as assign,
   findOwnShards,
   parsePlan,
-} from '../../../src/client/jobs/share/plan.ts';
-import { formatShards } from '../../../src/core/locks/index.ts';
-import { scale } from '../../support/scale.ts';
+} from '../../../../src/client/jobs/share/plan.ts';
+import { formatShards } from '../../../../src/core/locks/index.ts';
+import { scale } from '../../../support/scale.ts';
 
 const names = fc.uniqueArray(fc.constantFrom(...'abcdefg'), { minLength: 1 });
 const count = fc.integer({ min: 1, max: 40 });

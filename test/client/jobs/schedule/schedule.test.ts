@@ -1,8 +1,7 @@
-import { beforeAll, beforeEach, expect, it } from 'vitest';
-import { calendar } from '../../../src/client/connect/calendar.ts';
-import { waitForAbort } from '../../../src/io/async/index.ts';
-import { collectWarnings } from '../warnings.ts';
-import { outcomeOf, World } from '../world.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { waitForAbort } from '../../../../src/io/async/index.ts';
+import { collectWarnings } from '../../warnings.ts';
+import { outcomeOf, World } from '../../world.ts';
 
 const dayMs = 86_400_000;
 let world: World;
@@ -11,8 +10,6 @@ let runs: string[];
 let warnings: string[];
 let nodeAheadMs: number;
 let seed = 0;
-// The fake clock does not wait for the import of the parser.
-beforeAll(async () => void (await calendar.parse('* * * * *', 'UTC')));
 beforeEach(() => {
   [world, runs, warnings, nodeAheadMs] = [new World(), [], collectWarnings(), 0];
   Object.defineProperty(world.cluster, 'authorship', {
@@ -91,31 +88,116 @@ it('repeats a failed run in another process, with one backoff for all', async ()
   expect([new Set(runs).size, warnings.length]).toEqual([3, 3]);
 });
 
-it('repeats a run that has lost its lock', async () => {
-  const task = ({ guard }) => (runs.length === 1 ? world.cluster.delete(guard.path) : 0);
-  start('a', { task });
-  await advanceTo(15);
-  expect(dues()).toEqual([10, 10]);
+describe('a run that always throws', () => {
+  const task = ({ due }) => {
+    if (due - world.originMs === 10_000) throw new Error('no such tenant');
+  };
+
+  it.each(['latest', 'none'])('is given up once a later time is due, with %s', async (catchUp) => {
+    for (const label of 'ab') start(label, { task, catchUp });
+    await advanceTo(21);
+    expect(dues()).toEqual([10, 10, 10, 10, 20]);
+    expect(readRecord()).toMatchObject({
+      last: { error: null },
+      givenUp: { dueMs: world.originMs + 10_000, error: 'no such tenant' },
+    });
+    expect(warnings).toEqual([
+      ...Array(4).fill('The job "/job": no such tenant'),
+      expect.stringContaining('2030-01-01T00:00:10Z is given up after 4 attempts'),
+    ]);
+  });
+
+  it('holds up the later times with all', async () => {
+    start('a', { task, catchUp: 'all' });
+    await advanceTo(45);
+    expect([new Set(dues()), readRecord().givenUp]).toEqual([new Set([10]), undefined]);
+  });
+
+  it('is not given up for a time of a new expression that came before its process', async () => {
+    const old = start('o', { task, cron: '10 * * * * *' });
+    await advanceTo(10.5);
+    old.stop();
+    await advanceTo(30);
+    start('n', { cron: '20 * * * * *' });
+    await advanceTo(35);
+    expect(runs).toEqual(['o10', 'n10']);
+  });
+
+  it("is reported if its error is a lock's timeout", async () => {
+    await world.client({}, ++seed).lock('/busy');
+    start('a', { task: (_, client) => client.lock('/busy', { timeoutMs: 1000 }) });
+    await advanceTo(12);
+    expect(warnings).toEqual([expect.stringMatching(/\/busy.*ERR_TIMEOUT/)]);
+  });
 });
 
-it.each([
-  ['returns on its signal', ({ signal }) => waitForAbort(signal), ['a10', 'b10']],
-  ['finishes without taking its signal', () => sleep(2000), ['a10']],
-])('after close(), a run that %s', async (_, task, expected) => {
-  const a = start('a', { task });
-  await advanceTo(11);
-  void a.client.close();
-  start('b');
-  await advanceTo(18);
-  expect([runs, a.result.of(), warnings]).toEqual([expected, undefined, []]);
+describe('an interrupted time', () => {
+  const untilStopped = ({ signal }) => waitForAbort(signal);
+
+  it.each([
+    ['none', 15, [10, 10]],
+    ['none', 95, [10, 90]],
+    ['latest', 95, [10, 10, 90]],
+  ])('with %s, when a process returns after %i s', async (catchUp, seconds, expected) => {
+    const a = start('a', { task: untilStopped, catchUp });
+    await advanceTo(11);
+    a.stop();
+    await advanceTo(seconds);
+    start('b', { catchUp });
+    await advanceTo(seconds + 3);
+    expect(dues()).toEqual(expected);
+  });
+
+  it('holds up the later times for three attempts, if it kills every process', async () => {
+    const task = ({ due, guard, signal }) => {
+      if (due - world.originMs !== 10_000) return;
+      return sleep(8000).then(() => world.cluster.delete(guard.path) && waitForAbort(signal));
+    };
+    start('a', { task });
+    await advanceTo(41);
+    expect([dues(), readRecord().givenUp.error]).toEqual([
+      [10, 10, 10, 30, 40],
+      'It was interrupted',
+    ]);
+  });
 });
 
-it('records a run that ends during an outage, and does not repeat it', async () => {
-  start('a', { task: () => void (runs.length === 1 && world.nodes[0].die()), lengthMs: 30_000 });
-  await advanceTo(18);
-  world.nodes[0].mood = 'up';
-  await advanceTo(24);
-  expect([dues(), warnings]).toEqual([[10, 20], []]);
+describe('a run that hangs', () => {
+  const task = () => (runs.length === 1 ? new Promise(() => {}) : undefined);
+
+  it.each([
+    ['*/10 * * * * *', 70],
+    ['10 */2 * * * *', 130],
+  ])('of %s is reported once, after %i s', async (cron, seconds) => {
+    start('a', { task, cron });
+    await advanceTo(seconds - 1, 1000);
+    expect(warnings).toEqual([]);
+    await advanceTo(seconds + 100, 1000);
+    expect(warnings).toEqual([expect.stringMatching(/has lasted \d+ s.*"runTimeoutMs"/)]);
+  });
+
+  it('fails after runTimeoutMs, and is repeated', async () => {
+    start('a', { task, runTimeoutMs: 2000 });
+    await advanceTo(12.5);
+    expect(readRecord().last.error).toContain('has run for 2000 ms');
+    await advanceTo(21);
+    expect([dues(), warnings]).toEqual([[10, 10, 20], [expect.stringContaining('runTimeoutMs')]]);
+  });
+});
+
+it('keeps a longer lease only for as long as its runs stall', async () => {
+  const lengths = [];
+  const task = () => {
+    lengths.push(world.of('enqueue').at(-1).lengthMs);
+    if (runs.length <= 2) world.clock.jump(3000);
+  };
+  start('a', { task, cron: '10 * * * * *', lengthMs: 2000 });
+  await advanceTo(191, 1000);
+  expect([dues(), lengths, warnings]).toEqual([
+    [10, 70, 130, 190],
+    [2000, 9000, 9000, 2000],
+    [expect.stringContaining('stalled')],
+  ]);
 });
 
 it.each([
@@ -126,7 +208,7 @@ it.each([
   const next = (ms) => world.originMs + (Math.floor((ms - world.originMs) / 200_000) + 1) * 200_000;
   const startOne = () => {
     const client = world.client({}, ++seed, {
-      calendar: { ...world.calendar(), parse: async () => next },
+      calendar: { ...world.calendar(), parse: () => next },
     });
     void client.schedule(
       '/job',
@@ -227,6 +309,7 @@ it.each([
   [['0 3 * * *', () => {}, { timezone: 'UTC' }], 'did you mean "timeZone"'],
   [['0 3 * * *', () => {}, { catchUp: true }], '"latest", "all" or "none", not true'],
   [['0 3 * * *'], 'task'],
+  [['0 3 * * *', () => {}, { onRetry: true }], 'onRetry'],
   [[() => {}], 'cron expression'],
 ])('rejects %j before any request', async (args, message) => {
   const error = await world

@@ -1,0 +1,127 @@
+import { getErrorCode } from '../../base/index.ts';
+import { type RunResult, stoppedRunError } from '../../core/locks/index.ts';
+import { childPath, type Holder, mayBeReissued, QueueEntry } from '../locks/index.ts';
+import { Attempt, type Outcome } from './attempt.ts';
+import { describeFailure } from './describe-failure.ts';
+import { type Runner, type Setback, toSetback } from './runner.ts';
+import type { Run } from './types.ts';
+
+export type RecordedRun = {
+  /** The record while the function runs. No other attempt may have the same. */
+  readonly started: object;
+  readonly toEnded: (result: RunResult) => object;
+  readonly work: (run: Run, attempt: Attempt) => unknown;
+};
+
+/** The file in which `once` or `schedule` records its runs. Only the holder of the job's lock writes it. */
+export class RunRecord {
+  readonly path: string;
+  readonly #runner: Runner;
+  /** The texts before and after a run that is done, until the cluster has stored that. */
+  #unrecorded: { readonly started: string; readonly done: string } | null = null;
+
+  constructor(runner: Runner, fileName: string) {
+    this.path = childPath(runner.path, fileName);
+    this.#runner = runner;
+  }
+
+  /** Runs the job, with `turn` as its main loop. */
+  async runJob(turn: () => Promise<Setback | null>): Promise<void> {
+    const runner = this.#runner;
+    await runner.run(async () => {
+      try {
+        await runner.repeat(turn);
+      } finally {
+        if (this.#unrecorded !== null)
+          this.#reportRepeat('the job has ended before the cluster confirmed its record');
+      }
+    });
+  }
+
+  /** Calls `work` under the job's lock. */
+  async withLock<T>(work: (holder: Holder) => Promise<T>): Promise<T> {
+    const runner = this.#runner;
+    const { client, processName: body } = runner.deps;
+    const { lengthMs, path, stopped: signal } = runner;
+    return runner.hold(await client.lock(path, { body, lengthMs, signal }), work);
+  }
+
+  /** Returns the text, or `null` if there is no record. A holder first records a run that ended without a lock. */
+  async read(holder: Holder | null): Promise<string | null> {
+    const { deps, stopped: signal } = this.#runner;
+    const text = (await deps.client.read(this.path, { signal })).file?.text() ?? null;
+    const unrecorded = this.#unrecorded;
+    if (unrecorded === null) return text;
+    if (text === unrecorded.started) {
+      if (holder === null) return text;
+      await this.#recordAsDone(holder, unrecorded.done);
+      return unrecorded.done;
+    }
+    this.#unrecorded = null;
+    if (text !== unrecorded.done)
+      this.#reportRepeat('it had lost its lock, and its record has changed since');
+    return text;
+  }
+
+  async write({ entry }: Holder, text: string): Promise<void> {
+    // After a rollback of the cluster, the guard may be that of another holder.
+    if (mayBeReissued(entry.lease)) throw entry.lease.lost.reason;
+    await this.#runner.deps.client.set(this.path, text, { guard: entry.guard });
+  }
+
+  /** Makes one attempt, and records its start and its end. It is `done` only once that is stored. */
+  async attempt(holder: Holder, { started, toEnded, work }: RecordedRun): Promise<Outcome> {
+    const runner = this.#runner;
+    const startedText = JSON.stringify(started);
+    await this.write(holder, startedText);
+    const attempt = new Attempt(runner, holder);
+    // The measurement must start first, because the function may block at once.
+    const [, outcome] = await Promise.all([
+      runner.watchForStall(attempt.signal, () => QueueEntry.wasLost(holder.entry), true),
+      attempt.call((run) => work(run, attempt)),
+    ]);
+    const text = JSON.stringify(toEnded(this.#toResult(outcome)));
+    if (outcome.kind === 'done') {
+      this.#unrecorded = { started: startedText, done: text };
+      await this.#recordAsDone(holder, text);
+    } else if (QueueEntry.isHeld(holder.entry) && !('error' in outcome && outcome.isOutage)) {
+      // Without this write, the run counts as interrupted, which repeats it too.
+      await this.write(holder, text).catch(() => undefined);
+    }
+    return outcome;
+  }
+
+  /**
+   * Tries until the cluster refuses the guard, or the job stops. A lock that this process has given up during an
+   * outage often outlasts it in the cluster, and then no other process repeats the run.
+   */
+  async #recordAsDone(holder: Holder, text: string): Promise<void> {
+    const runner = this.#runner;
+    // The function may have returned because a write showed it that the lock was lost.
+    const needsThisLock = holder.isGuardRefused === true;
+    for (let failures = 0; ; failures++) {
+      try {
+        await this.write(holder, text);
+        this.#unrecorded = null;
+        return;
+      } catch (error) {
+        const isLost = getErrorCode(error) === 'ERR_LOCK_LOST' || mayBeReissued(holder.entry.lease);
+        if (isLost && needsThisLock) this.#unrecorded = null;
+        if (isLost || runner.stopped.aborted) throw error;
+        await runner.backOff(toSetback(error), failures);
+      }
+    }
+  }
+
+  #toResult(outcome: Outcome): RunResult {
+    const { calendar, processName: worker } = this.#runner.deps;
+    const result = { worker, endedMs: Math.floor(calendar.nowMs()) };
+    if (outcome.kind === 'failed') return { ...result, error: describeFailure(outcome.error) };
+    return { ...result, error: outcome.kind === 'done' ? null : stoppedRunError };
+  }
+
+  #reportRepeat(reason: string): void {
+    const text = `The function has finished, but ${reason}, so the work may be repeated`;
+    this.#runner.report({ error: new Error(text) });
+  }
+}
