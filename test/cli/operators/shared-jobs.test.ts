@@ -67,16 +67,46 @@ it('shows the last result and the next time of a schedule, and a step that ran o
   const fail = () => Promise.reject(new Error('password=hunter2'));
   const running = [
     client().schedule('/timed/nightly', '0 3 29 2 *', () => {}, options),
-    client().schedule('/timed/often', '* * * * * *', fail, options),
+    client().schedule('/timed/often', '* * * * * *', fail, { ...options, catchUp: 'all' }),
   ];
   await client().once('/timed/step', () => {});
   await client().set('/timed/z/.schedule', '{');
   await expect
     .poll(() => table('locks /timed'), { timeout: 30_000 })
     .toMatch(
-      /JOB SCHEDULE STATE NEXT LAST RUN WORKER RESULT\n.*nightly 0 3 29 2 \* UTC waiting \d+-02-29T03:00:00Z - - -\n.*often .* failing .* password=\(hidden\)\n.*step once done - .* done\n.*z - damaged /,
+      /JOB SCHEDULE STATE NEXT GIVEN UP LAST RUN WORKER RESULT\n.*nightly 0 3 29 2 \* UTC waiting \d+-02-29T03:00:00Z - - - -\n.*often .* failing .* password=\(hidden\)\n.*step once done - .* done\n.*z - damaged /,
     );
   stop.abort();
   await Promise.all(running);
   expect(JSON.parse((await run('locks /timed/often --json')).output).state).toBe('overdue');
+});
+
+it('shows the time that a schedule has given up', async () => {
+  const stop = new AbortController();
+  const options = { lengthMs: 600_000, onRetry: () => {}, signal: stop.signal };
+  const error = 'Failed to refresh token: connect ECONNREFUSED';
+  const fail = () => Promise.reject(new Error(error));
+  const running = client().schedule('/given-up', '* * * * * *', fail, options);
+  await expect
+    .poll(async () => (await run('locks /given-up --json')).output)
+    .toMatch(new RegExp(`"givenUp":{"due":"[^}]*"error":"${error}"`));
+  stop.abort();
+  await running;
+});
+
+it('tells a step that runs from one whose process has gone', async () => {
+  const [started, ended] = [Promise.withResolvers(), Promise.withResolvers()];
+  const stop = new AbortController();
+  const work = ({ guard }) => {
+    started.resolve(guard.path);
+    return ended.promise;
+  };
+  const running = client().once('/steps/1', work, { lengthMs: 600_000, signal: stop.signal });
+  const lockPath = await started.promise;
+  expect(await table('locks /steps')).toMatch(/steps\/1 once running /);
+  await client().delete(lockPath);
+  expect(await table('locks /steps')).toMatch(/steps\/1 once failing .* has not ended/);
+  stop.abort();
+  ended.resolve();
+  await expect(running).rejects.toMatchObject({ code: 'ERR_CANCELLED' });
 });
