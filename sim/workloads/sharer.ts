@@ -67,12 +67,10 @@ export async function runSharer(
         ? client.share(job, { each: `${namedFilesDirectory}/*` }, task, all)
         : client.share(job, count, task, all)
     ).catch((error: unknown) => {
-      // The call may end only if a full cluster refuses the first join, the count has changed, or a task
-      // fails while it stops.
+      // The call may end only if the count has changed, or a task fails while it stops.
       const code = error instanceof ClusterError ? error.code : '';
       const isOutdated = code === 'ERR_BAD_ARGUMENT' && own.count === oldCount;
-      const isRefused = ['ERR_QUOTA_EXCEEDED', 'ERR_DISK_FULL'].includes(code);
-      if (!isRefused && !isOutdated && !stop.signal.aborted) cluster.onViolation(error);
+      if (!isOutdated && !stop.signal.aborted) cluster.onViolation(error);
       stop.abort();
     });
     let event = -1;

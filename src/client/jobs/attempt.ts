@@ -64,7 +64,7 @@ export class Attempt {
     const { entry } = this.#holder;
     for (const cause of this.#causes) forwardAbort(this.#stop, cause);
     // Reading `isLost` checks the clock, which may abort the signal.
-    if (entry.isLost || this.signal.aborted) this.abandon(null);
+    if (entry.isLost || this.signal.aborted) this.#ending.resolve({ kind: 'stopped' });
     else this.#start(work);
     const ending = await this.#ending.promise;
     const isAsked = entry.isLost || this.signal.aborted;
@@ -86,11 +86,10 @@ export class Attempt {
   }
 
   /**
-   * Ends the attempt although the function still runs. The release of the lock then fences it.
-   * With a `reason`, such as "has made no progress", the attempt has failed.
+   * Fails the attempt although the function still runs. The release of the lock then fences it.
+   * `reason` is a phrase such as "has made no progress".
    */
-  abandon(reason: string | null): void {
-    if (reason === null) return this.#ending.resolve({ kind: 'stopped' });
+  abandon(reason: string, isDueToOutage = false): void {
     const text = `The function ${reason}, so it is fenced`;
     const error = new ClusterError('ERR_TIMEOUT', text, { effect: 'unknown' });
     const isAfterStop = this.signal.aborted;
@@ -99,7 +98,7 @@ export class Attempt {
       error,
       isAbandoned: true,
       isAfterStop,
-      isOutage: false,
+      isOutage: isDueToOutage,
     });
   }
 

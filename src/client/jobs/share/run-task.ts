@@ -74,7 +74,7 @@ export async function runTask(
   onAbort(lock.lost, () => {
     if (!QueueEntry.wasLost(lock)) return;
     attempt.after(lengthMs, () =>
-      attempt.abandon(pendingSaves > 0 ? null : `has not returned ${lengthMs} ms after its signal`),
+      attempt.abandon(`has not returned ${lengthMs} ms after its signal`, pendingSaves > 0),
     );
   });
   restartTimeout();
