@@ -36,7 +36,7 @@ export type ReportedSubject<Value> = Subject<Value> & {
   readonly describeErrors: (errors: readonly Error[]) => string;
 };
 
-export type Follower<Value> = Context & {
+export type Follower<Value> = Pick<Context, 'cache' | 'client' | 'clock' | 'closing' | 'path'> & {
   readonly live: LiveValues<Value>;
   readonly reader: ConfigReader;
   readonly reporter: ConfigReporter;
@@ -66,7 +66,7 @@ async function createContext<Value>(
   { options: { cacheFile, signal }, path }: Call<Value>,
   bounds: EventOptions,
 ): Promise<Context> {
-  const { clock, connections, privateFiles } = deps;
+  const { client, clock, connections, prefix, privateFiles, prng, processId } = deps;
   const cache =
     cacheFile !== undefined && privateFiles
       ? new ConfigCache({
@@ -84,14 +84,26 @@ async function createContext<Value>(
     await new Promise<void>((resolve) => clock.soon(resolve));
     if (closing.signal.aborted) throw toEndError(path, closing.signal);
   };
-  return { ...deps, path, cache, closing, nextTurn };
+  return {
+    cache,
+    client,
+    clock,
+    closing,
+    connections,
+    nextTurn,
+    path,
+    prefix,
+    privateFiles,
+    prng,
+    processId,
+  };
 }
 
 async function start<Value>(
   context: Context,
   { createSubject, options }: Call<Value>,
 ): Promise<Follower<Value>> {
-  const { clock, closing, path, processId } = context;
+  const { cache, client, clock, closing, nextTurn, path, prng, processId } = context;
   const subject = createSubject(context);
   const opened = Promise.withResolvers<void>();
   const report = (errors: readonly Error[], getWarning: () => string): void => {
@@ -101,21 +113,24 @@ async function start<Value>(
     for (const error of errors) void opened.promise.then(() => onError(error));
   };
   const live: LiveValues<Value> = new LiveValues({
-    ...context,
+    cache,
+    clock,
+    closing,
+    nextTurn,
     subject,
     onSettled: (errors) => {
       reporter.onStateChanged();
       if (errors.length > 0) report(errors, () => subject.describeErrors(errors));
     },
   });
-  const reader = new ConfigReader({ ...context, subject, live });
+  const reader = new ConfigReader({ client, clock, closing, live, path, prng, subject });
   const reporter = new ConfigReporter(context, {
     path: toFullPath(context, path),
     processId,
     getState: () => subject.getState(live),
     respond: (query) => subject.respond(query, live, reader),
   });
-  const follower = { ...context, live, reader, reporter };
+  const follower = { cache, client, clock, closing, live, path, reader, reporter };
 
   void follow(follower, subject);
   await awaitStart(follower, options);

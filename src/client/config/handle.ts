@@ -44,6 +44,12 @@ type Handle<Item, Result> = {
   readonly [Symbol.dispose]: () => void;
 };
 
+const toMethod = (value: unknown): PropertyDescriptor => ({
+  value,
+  writable: true,
+  configurable: true,
+});
+
 /** Adds the members to `target`. They are not enumerable, and the methods need no receiver. */
 export function createHandle<Target extends object, Value, Item, Result>(
   target: Target,
@@ -52,16 +58,16 @@ export function createHandle<Target extends object, Value, Item, Result>(
 ): Target & Handle<Item, Result> {
   const { clock, closing, live, path, reader, reporter } = follower;
   const close = (): void => closing.abort();
-  const members: Handle<Item, Result> = {
-    get error() {
-      return live.failure ?? live.requiredError;
-    },
-    get status() {
-      const isFollowing = !closing.signal.aborted && reporter.isInContact;
-      const isSettled = live.settled?.origin === 'cluster' && live.settled === live.latest;
-      const isCurrent = isFollowing && isSettled && live.requiredError === null;
-      return { revision: live.revision, isCurrent };
-    },
+  const getStatus = (): ConfigStatus => {
+    const isFollowing = !closing.signal.aborted && reporter.isInContact;
+    const isSettled = live.settled?.origin === 'cluster' && live.settled === live.latest;
+    const isCurrent = isFollowing && isSettled && live.requiredError === null;
+    return { revision: live.revision, isCurrent };
+  };
+  const {
+    changes,
+    waitForRevision,
+  }: Pick<Handle<Item, Result>, 'changes' | 'waitForRevision'> = {
     changes(options = {}) {
       const { skipEqual = false, ...bounds } = captureOptions(options, configChangesRules);
       return cancellableIterator(bounds, ({ signal }) =>
@@ -76,14 +82,15 @@ export function createHandle<Target extends object, Value, Item, Result>(
       if (live.requiredError !== null) throw live.requiredError;
       return getResult();
     },
-    close,
-    [Symbol.dispose]: close,
   };
-  for (const key of Reflect.ownKeys(members)) {
-    const descriptor = Object.getOwnPropertyDescriptor(members, key);
-    Object.defineProperty(target, key, { ...descriptor, enumerable: false });
-  }
-  return target as Target & Handle<Item, Result>;
+  return Object.defineProperties(target, {
+    error: { get: () => live.failure ?? live.requiredError, configurable: true },
+    status: { get: getStatus, configurable: true },
+    changes: toMethod(changes),
+    waitForRevision: toMethod(waitForRevision),
+    close: toMethod(close),
+    [Symbol.dispose]: toMethod(close),
+  }) as Target & Handle<Item, Result>;
 }
 
 /** A slow loop gets one difference for each entry, so its backlog is never larger than two states. */
