@@ -1,5 +1,5 @@
 // Keeps the connected node informed of a configuration's state, and responds to its probes.
-import { backoffMs, limits } from '../../base/index.ts';
+import { limits } from '../../base/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import type {
   ConfigQuery,
@@ -8,7 +8,12 @@ import type {
   NativeReply,
   NativeRequest,
 } from '../../protocol/native/index.ts';
-import type { CallDeps, Connection, PendingRequest } from '../transport/index.ts';
+import {
+  type CallDeps,
+  type Connection,
+  type PendingRequest,
+  retryDelayMs,
+} from '../transport/index.ts';
 
 type Reported = {
   /** The path or glob in the whole tree. */
@@ -21,8 +26,8 @@ type Reported = {
 
 /** The response to a confirmation usually carries a new state sooner. */
 const reportDelayMs = 500;
-const retryMsMin = 1000;
-const retryMsMax = 30_000;
+/** The shortest delays are skipped, or every program would change its node several times during one election. */
+const skippedRetryCount = 3;
 
 export class ConfigReporter implements PendingRequest {
   readonly expectsPromptReply = false;
@@ -120,9 +125,9 @@ export class ConfigReporter implements PendingRequest {
 
   #schedule(task: () => void): void {
     const { clock, prng } = this.#deps;
-    const delayMs = backoffMs(this.#retryCount++, retryMsMin, retryMsMax);
+    const delayMs = retryDelayMs(skippedRetryCount + this.#retryCount++, prng, 'failure');
     this.#timer?.cancel();
-    if (!this.#isStopped) this.#timer = clock.after(delayMs + prng.below(delayMs), task);
+    if (!this.#isStopped) this.#timer = clock.after(delayMs, task);
   }
 
   async #respond(probe: Extract<NativeReply, { readonly kind: 'configProbe' }>): Promise<void> {
