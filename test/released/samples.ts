@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import { expect, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { connect } from '../../src/client/connect/index.ts';
+import { newestVersion } from '../../src/core/tree/index.ts';
 import { eventually } from '../support/until.ts';
 import { isStable, parseLines, sha256, survivesRestore } from './sample-support.ts';
 
@@ -58,7 +59,8 @@ sample(
     const by = { name: '', address: '127.0.0.1', time: expect.any(Number) };
     await client.set('/after', 'x');
     expect(await other.get('/after')).toMatchObject({ by });
-    await eventually(async () => expect((await client.admin.health()).upgradeWaits).toBe(true));
+    const isBehind = (sandbox.isSince('0.11.0') ? 9 : 8) < newestVersion;
+    await eventually(async () => expect((await client.admin.health()).upgradeWaits).toBe(isBehind));
     await eventually(() => client.admin.finishUpgrade());
     await eventually(async () => expect((await client.admin.health()).upgradeWaits).toBe(false));
     expect((await other.get('/big')).text()).toBe('x'.repeat(300_000));
