@@ -9,8 +9,8 @@ import {
 import { findSecrets, secretMask } from '../../core/secrets/index.ts';
 import type { UnreadSetting } from '../../protocol/native/index.ts';
 import { findDeclaredTypes } from './declared-types.ts';
+import { parseDirectory } from './directory/parse-directory.ts';
 import { DocumentParser, validateDocument } from './document.ts';
-import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
 import type { ConfigFile } from './snapshot.ts';
 import type { NextTurn } from './turns.ts';

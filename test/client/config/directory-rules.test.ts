@@ -7,7 +7,7 @@ import { z } from 'zod';
 // Installs the guard of promises.
 import '../../../src/client/connect/index.ts';
 import { limits } from '../../../src/base/index.ts';
-import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
+import { parseDirectory } from '../../../src/client/config/directory/parse-directory.ts';
 import { declaring, parse } from './libraries.ts';
 
 describe.each(Object.entries(declaring))('with %s', (_, s) => {

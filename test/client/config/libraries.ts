@@ -5,7 +5,7 @@ import * as v from 'valibot';
 import { z } from 'zod';
 import * as mini from 'zod/mini';
 import * as z3 from 'zod/v3';
-import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
+import { parseDirectory } from '../../../src/client/config/directory/parse-directory.ts';
 
 const fromZod = (zod) => ({
   ...zod,

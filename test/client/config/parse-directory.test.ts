@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
+import { parseDirectory } from '../../../src/client/config/directory/parse-directory.ts';
 import { libraries, parse } from './libraries.ts';
 
 /** Returns the files that `doozer import` writes for `value`. */

@@ -1,6 +1,7 @@
 // A directory as a tree of parts, each of which has several forms that a schema may expect.
+
+import { type NextTurn, visitInTurns } from '../turns.ts';
 import { listReadings } from './readings.ts';
-import { type NextTurn, visitInTurns } from './turns.ts';
 
 export type StoredFile = { readonly path: string; readonly body: Uint8Array };
 

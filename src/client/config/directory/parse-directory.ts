@@ -1,13 +1,13 @@
 // Turns the files of a directory into the object that a schema expects: one walk by the declared
 // types, and one validation. A part that is declared with several types is tried in its next one if
 // the schema rejects it.
-import { formatOfDocument } from '../../core/documents/index.ts';
+import { formatOfDocument } from '../../../core/documents/index.ts';
+import { explainMissingTypes, findDeclaredTypes } from '../declared-types.ts';
+import { runSchema } from '../run-schema.ts';
+import { InvalidValueError, listIssueKeys, type Schema, type SchemaIssue } from '../schema.ts';
+import { type NextTurn, paceTurns, visitInTurns } from '../turns.ts';
 import { type Caught, convert } from './convert.ts';
-import { explainMissingTypes, findDeclaredTypes } from './declared-types.ts';
 import { buildParts, type Part, type StoredFile } from './parts.ts';
-import { runSchema } from './run-schema.ts';
-import { InvalidValueError, listIssueKeys, type Schema, type SchemaIssue } from './schema.ts';
-import { type NextTurn, paceTurns, visitInTurns } from './turns.ts';
 
 /** The schema's first message for each part that it has rejected. */
 type Rejected = ReadonlyMap<Part, string>;

@@ -1,5 +1,5 @@
 // The values that a file's body may stand for. `doozer import` stores every value as it was written.
-import { decodeText } from '../../base/index.ts';
+import { decodeText } from '../../../base/index.ts';
 
 const booleanByWord: ReadonlyMap<string, boolean> = new Map([
   ...['true', 'yes', 'on', '1'].map((word) => [word, true] as const),

@@ -1,8 +1,8 @@
 // Walks a directory along the declared types, and leaves each part only the forms that have them.
-import { type DeclaredTypes, hasFallback, isUndeclared, type Option } from './declared-types.ts';
+import { type DeclaredTypes, hasFallback, isUndeclared, type Option } from '../declared-types.ts';
+import type { Schema } from '../schema.ts';
+import { type NextTurn, paceTurns } from '../turns.ts';
 import type { Part, Shape } from './parts.ts';
-import type { Schema } from './schema.ts';
-import { type NextTurn, paceTurns } from './turns.ts';
 
 /** How badly a part fits a type. The fields are in the order of their weight. */
 type Misfit = { invalidCount: number; unnamedCount: number; inventedCount: number };
