@@ -167,6 +167,7 @@ export class Namespace {
     this.#watches = new Watches(requests, sessions, watchQueue, prefix);
     this.#lockQueueClient = {
       joinLimiter: new JoinLimiter(),
+      listCallers: () => components.holders.callers,
       waitForOutageEnd: requests.deps.connections.outage.waitForEnd,
       cleanups,
       clock: requests.deps.clock,
@@ -224,7 +225,7 @@ export class Namespace {
     ) {
       const components = {
         ...this.#components,
-        sendFenced: createFencedSend(this.#requests, fence, this.#components.holders.onRefused),
+        sendFenced: createFencedSend(this.#requests, fence, this.#components.holders.onWriteFailed),
       };
       this.#lastFenced = { fence, namespace: new Namespace(components, this.#prefix) };
     }
@@ -541,9 +542,14 @@ export class Namespace {
     const action = 'Cannot run the transaction';
     const { callOptions, branches, sizeBytes } = captureTransaction(action, transaction, options);
     const request = { kind: 'transact', ...this.#prefix.prependToTransaction(branches) } as const;
-    const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
-    if (!reply.succeeded) this.#components.holders.onRefused(branches.compares);
-    return toDecision(action, branches, reply) as Decision<T, F>;
+    let hasSucceeded = false;
+    try {
+      const reply = await this.#sendWrite(action, request, callOptions, { sizeBytes });
+      hasSucceeded = reply.succeeded;
+      return toDecision(action, branches, reply) as Decision<T, F>;
+    } finally {
+      if (!hasSucceeded) this.#components.holders.onWriteFailed(branches.compares);
+    }
   }
 
   /**

@@ -40,7 +40,7 @@ export function toFence(guard: object): Fence {
 export function createFencedSend(
   requests: Requests,
   fence: Fence,
-  onRefused: (compares: readonly Compare[]) => void,
+  onFailed: (compares: readonly Compare[]) => void,
 ): Send {
   const check = { kind: 'get', path: fence.path } as const;
 
@@ -55,12 +55,18 @@ export function createFencedSend(
       throw new TypeError('A transaction with a "guard" cannot write in "ifFalse"');
     const fenced = { compares: [fence, ...compares], ifFalse: [check, ...ifFalse] };
     const transaction = { ...request, ...fenced, kind: 'transact' } as const;
-    const reply = await requests.send<'transact'>(action, transaction, options, overrides);
+    let reply: Decided;
+    try {
+      reply = await requests.send<'transact'>(action, transaction, options, overrides);
+    } catch (error) {
+      onFailed([fence]);
+      throw error;
+    }
     if (reply.succeeded) return reply;
     const [read, ...results] = reply.results;
     if (read?.kind === 'read' && read.file?.created === fence.revision)
       return { ...reply, results };
-    onRefused([fence]);
+    onFailed([fence]);
     throw new ClusterError(
       'ERR_LOCK_LOST',
       `${action}: the lock "${fence.path}" is no longer held`,

@@ -18,8 +18,14 @@ export type Failure = Required<Setback> & {
   readonly isAbandoned: boolean;
 };
 
-/** A function is `stopped` if it could have seen a request to stop, and has returned or only reported that. */
-export type Outcome = { readonly kind: 'done' } | { readonly kind: 'stopped' } | Failure;
+/** The function could have seen a request to stop, and has returned or only reported that. */
+type Stopped = {
+  readonly kind: 'stopped';
+  /** The loss of a lock, or `null` if the program asked it to stop. */
+  readonly loss: Setback | null;
+};
+
+export type Outcome = { readonly kind: 'done' } | Stopped | Failure;
 
 type AttemptRules = {
   /** These stop the function, as the caller's signal and the loss of the lock always do. */
@@ -29,7 +35,11 @@ type AttemptRules = {
   readonly shard?: string;
 };
 
-type Ending = { readonly kind: 'returned' } | { readonly kind: 'threw'; readonly error: unknown };
+type Ending =
+  | { readonly kind: 'returned' }
+  | { readonly kind: 'threw'; readonly error: unknown }
+  | Stopped
+  | Failure;
 
 /** One call of a job's function, under the lock of `holder`. */
 export class Attempt {
@@ -39,7 +49,9 @@ export class Attempt {
   readonly #causes: readonly AbortSignal[];
   readonly #stop = new AbortController();
   readonly #ended = new AbortController();
-  readonly #ending = Promise.withResolvers<Ending | Outcome>();
+  readonly #ending = Promise.withResolvers<Ending>();
+  /** Aborted when the function has returned or thrown, which may be after the attempt. */
+  readonly #settled = new AbortController();
   #isSignalTaken = false;
 
   constructor(runner: Runner, holder: Holder, rules: AttemptRules = {}) {
@@ -64,7 +76,7 @@ export class Attempt {
     const { entry } = this.#holder;
     for (const cause of this.#causes) forwardAbort(this.#stop, cause);
     // Reading `isLost` checks the clock, which may abort the signal.
-    if (entry.isLost || this.signal.aborted) this.#ending.resolve({ kind: 'stopped' });
+    if (entry.isLost || this.signal.aborted) this.#ending.resolve(this.#toStopped());
     else this.#start(work);
     const ending = await this.#ending.promise;
     const isAsked = entry.isLost || this.signal.aborted;
@@ -73,7 +85,11 @@ export class Attempt {
     this.#stop.abort(ending.kind === 'failed' ? ending.error : undefined);
     if (ending.kind === 'threw') return this.#explain(ending.error, isAsked);
     if (ending.kind !== 'returned') return ending;
-    return { kind: this.#couldHaveSeenStop(isAsked) ? 'stopped' : 'done' };
+    if (this.#couldHaveSeenStop(isAsked)) return this.#toStopped();
+    // A function may take a failed write for the loss of its lock.
+    if (this.#holder.hasGuardFailed !== true || (await this.#confirmLock()))
+      return { kind: 'done' };
+    return this.#toStopped();
   }
 
   /** Calls `action` after `ms`, unless the attempt has ended. */
@@ -93,6 +109,7 @@ export class Attempt {
     const text = `The function ${reason}, so it is fenced`;
     const error = new ClusterError('ERR_TIMEOUT', text, { effect: 'unknown' });
     const isAfterStop = this.signal.aborted;
+    void this.#reportIfStillRunning();
     this.#ending.resolve({
       kind: 'failed',
       error,
@@ -126,6 +143,7 @@ export class Attempt {
     this.#holder.frame = frame;
     frame
       .run(() => work(run))
+      .finally(() => this.#settled.abort(null))
       .then(rejectGenerator)
       .then(
         () => this.#ending.resolve({ kind: 'returned' }),
@@ -133,9 +151,22 @@ export class Attempt {
       );
   }
 
+  async #reportIfStillRunning(): Promise<void> {
+    const { deps, stopped } = this.#runner;
+    await pause(deps.clock, patienceMs, this.#settled.signal, stopped);
+    if (!this.#settled.signal.aborted && !stopped.aborted)
+      this.#reportDelay('and runs beside its successors, although writes with its guard fail');
+  }
+
+  #reportDelay(effect: string): void {
+    const text = `The function has not returned ${patienceMs} ms after its signal, ${effect}; make it return when the signal is aborted`;
+    const error = new ClusterError('ERR_TIMEOUT', text, { effect: 'unknown' });
+    this.#runner.report({ error }, this.#rules.shard);
+  }
+
   #limitStop(): void {
     if (this.hasEnded) return;
-    const { shard, stopTimeoutMs } = this.#rules;
+    const { stopTimeoutMs } = this.#rules;
     if (stopTimeoutMs !== undefined)
       return this.after(stopTimeoutMs, () =>
         this.abandon(`has not returned ${stopTimeoutMs} ms after its signal`),
@@ -144,12 +175,11 @@ export class Attempt {
       const { entry } = this.#holder;
       // `close` gives its own warning.
       if (entry.lost.aborted && QueueEntry.isHeld(entry)) return;
-      const effect = QueueEntry.isHeld(entry)
-        ? 'so no other process can take over'
-        : 'and has no lock, so another process may run beside it';
-      const text = `The function has not returned ${patienceMs} ms after its signal, ${effect}; make it return when the signal is aborted`;
-      const error = new ClusterError('ERR_TIMEOUT', text, { effect: 'unknown' });
-      this.#runner.report({ error }, shard);
+      this.#reportDelay(
+        QueueEntry.isHeld(entry)
+          ? 'so no other process can take over'
+          : 'and has no lock, so another process may run beside it',
+      );
     });
   }
 
@@ -158,17 +188,25 @@ export class Attempt {
     return (
       (isAsked && this.#isSignalTaken) ||
       this.#runner.options.signal?.aborted === true ||
-      this.#holder.isInterrupted === true
+      this.#holder.isInterrupted === true ||
+      this.#holder.lostInner !== undefined
     );
+  }
+
+  #toStopped(): Stopped {
+    const { entry, lostInner } = this.#holder;
+    const lost = [entry, lostInner].find((one) => one && QueueEntry.wasLost(one));
+    if (lost === undefined || this.#runner.stopped.aborted) return { kind: 'stopped', loss: null };
+    const loss = { error: lost.lost.reason, isOutage: QueueEntry.hasLostLease(lost) };
+    return { kind: 'stopped', loss };
   }
 
   async #explain(error: unknown, isAfterStop: boolean): Promise<Outcome> {
     const { drainSignal } = this.#runner.deps;
     const isStopped =
       (isAfterStop && isCancellation(error, this.#causes)) ||
-      (drainSignal.aborted && getErrorCode(error) === 'ERR_STOPPED') ||
-      (this.#holder.isInterrupted === true && getErrorCode(error) === 'ERR_LOCK_LOST');
-    if (isStopped) return { kind: 'stopped' };
+      (drainSignal.aborted && ['ERR_STOPPED', 'ERR_LOCK_LOST'].includes(getErrorCode(error)));
+    if (isStopped) return this.#toStopped();
     // The same errors have other causes too, such as a lock that another client holds.
     const isExplained = isOutage(error) && !(await this.#confirmLock());
     return { kind: 'failed', error, isAbandoned: false, isAfterStop, isOutage: isExplained };

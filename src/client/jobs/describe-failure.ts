@@ -10,43 +10,51 @@ const separator = '; caused by ';
  * the innermost code. Whoever may read the job sees it.
  */
 export function describeFailure(error: unknown): string {
-  const { code, messages } = readChain(error);
-  const innermost = messages.at(-1) ?? 'an error without a message';
+  const { code, messages, name } = readChain(error);
+  const innermost = messages.at(-1) ?? `${name} without a message`;
   const [outermost = innermost] = messages;
   const parts = outermost.includes(innermost) ? [outermost] : [outermost, innermost];
   const suffix = parts.some((part) => part.includes(code)) ? '' : ` (${code})`;
   const roomLength = limits.jobErrorLengthMax - suffix.length - separator.length;
   const partLength = Math.floor(roomLength / parts.length);
   const text = parts.map((part) => maskSecretsInReason(part, partLength)).join(separator);
-  return (text + suffix).toWellFormed();
+  return (text + suffix).replaceAll(/\p{Cc}+/gu, ' ').toWellFormed();
 }
 
-function readChain(error: unknown): { readonly code: string; readonly messages: string[] } {
-  const messages: string[] = [];
-  let code = '';
+type Chain = { code: string; name: string; readonly messages: string[] };
+
+function readChain(error: unknown): Chain {
+  const chain: Chain = { code: '', name: 'a value', messages: [] };
   try {
     let link = error;
     for (let depth = 0; depth < causesMax; depth++) {
       const message = readMessage(link);
-      if (message !== '') messages.push(message);
+      if (message !== '') chain.messages.push(message);
       if (!isRecord(link)) break;
-      const { cause, code: ownCode, errors } = link;
-      const isCode = typeof ownCode === 'string' || typeof ownCode === 'number';
-      if (isCode && /^[\w.-]{1,64}$/.test(String(ownCode))) code = String(ownCode);
-      link = cause ?? (Array.isArray(errors) ? errors[0] : undefined);
-      if (link === undefined) break;
+      const { cause, code, errors, name = link.constructor?.name } = link;
+      chain.name = readWord(name) ?? chain.name;
+      // The number of a `DOMException` says less than its name.
+      const isNamed = Reflect.get(link, Symbol.toStringTag) === 'DOMException';
+      chain.code = readWord(isNamed ? name : code) ?? chain.code;
+      link = cause ?? (Array.isArray(errors) ? errors[0] : null);
+      if (link === undefined || link === null) break;
     }
   } catch {
-    // A getter has thrown, or a plain object is circular.
-    if (messages.length === 0) messages.push('an unprintable value was thrown');
+    // A getter has thrown.
   }
-  return { code, messages };
+  return chain;
 }
 
+const readWord = (value: unknown): string | null =>
+  isScalar(value) && /^[\w.-]{1,64}$/.test(String(value)) ? String(value) : null;
+
+const isScalar = (value: unknown): boolean =>
+  ['string', 'number', 'bigint', 'boolean'].includes(typeof value);
+
+/** Omits the nested objects of a plain one, which may be a whole request with its credentials. */
 function readMessage(link: unknown): string {
   if (typeof link !== 'object' || link === null) return errorMessage(link);
   if ('message' in link && typeof link.message === 'string') return link.message;
-  const json = JSON.stringify(link);
-  // An object such as a `Response` has no properties of its own.
-  return json === '{}' ? `a thrown ${link.constructor?.name ?? 'object'}` : json;
+  const scalars = Object.entries(link).filter(([, value]) => isScalar(value));
+  return scalars.map(([key, value]) => `${key}=${value}`).join(' ');
 }

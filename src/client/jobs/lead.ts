@@ -55,7 +55,7 @@ async function runTask(
     rejectGenerator(await task(signal));
     await waitForAbort(signal);
   });
-  if (outcome.kind !== 'failed') return runner.toLoss(holder);
+  if (outcome.kind !== 'failed') return outcome.kind === 'stopped' ? outcome.loss : null;
   const { error, isAfterStop, isOutage } = outcome;
   if (runner.stopped.aborted || !(isAfterStop || isSurvivable(error))) {
     runner.fail(error);

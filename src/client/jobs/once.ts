@@ -16,8 +16,8 @@ export async function once(
 ): Promise<void> {
   const options = captureOptions(given, onceRules);
   checkJobArguments(path, work, options);
-  const action = `Cannot run "${path}" once`;
   const runner = new Runner(deps, path, options);
+  const action = `Cannot run "${runner.shownPath}" once`;
   const record = new RunRecord(runner, onceFileName);
   let isDone = false;
 
@@ -28,7 +28,7 @@ export async function once(
     if (last !== null) return last.error === null;
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `${action}: "${record.path}" is damaged, so the work may have been done; restore that file, or delete it to run the work again`,
+      `${action}: "${record.shownPath}" is damaged, so the work may have been done; restore that file, or delete it to run the work again`,
     );
   }
 
@@ -47,7 +47,7 @@ export async function once(
       work: (run) => work(run),
     });
     isDone = outcome.kind === 'done';
-    if (outcome.kind !== 'failed') return isDone ? null : runner.toLoss(holder);
+    if (outcome.kind !== 'failed') return outcome.kind === 'done' ? null : outcome.loss;
     if (outcome.isOutage || isShortage(outcome.error)) return outcome;
     runner.fail(outcome.error);
     return null;

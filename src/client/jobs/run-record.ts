@@ -16,12 +16,15 @@ export type RecordedRun = {
 /** The file in which `once` or `schedule` records its runs. Only the holder of the job's lock writes it. */
 export class RunRecord {
   readonly path: string;
+  /** The path in the whole tree. */
+  readonly shownPath: string;
   readonly #runner: Runner;
   /** The texts before and after a run that is done, until the cluster has stored that. */
   #unrecorded: { readonly started: string; readonly done: string } | null = null;
 
   constructor(runner: Runner, fileName: string) {
     this.path = childPath(runner.path, fileName);
+    this.shownPath = runner.deps.client.toAbsolute(this.path);
     this.#runner = runner;
   }
 
@@ -97,8 +100,6 @@ export class RunRecord {
    */
   async #recordAsDone(holder: Holder, text: string): Promise<void> {
     const runner = this.#runner;
-    // The function may have returned because a write showed it that the lock was lost.
-    const needsThisLock = holder.isGuardRefused === true;
     for (let failures = 0; ; failures++) {
       try {
         await this.write(holder, text);
@@ -106,7 +107,6 @@ export class RunRecord {
         return;
       } catch (error) {
         const isLost = getErrorCode(error) === 'ERR_LOCK_LOST' || mayBeReissued(holder.entry.lease);
-        if (isLost && needsThisLock) this.#unrecorded = null;
         if (isLost || runner.stopped.aborted) throw error;
         await runner.backOff(toSetback(error), failures);
       }

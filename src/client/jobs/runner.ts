@@ -8,7 +8,7 @@ import {
   checkString,
   warnEachTime,
 } from '../common/index.ts';
-import { defaultLengthMs, type Holder, type Lock, QueueEntry } from '../locks/index.ts';
+import { defaultLengthMs, type Holder, type Lock, type QueueEntry } from '../locks/index.ts';
 import { isOutage, isSurvivable, isTemporary, retryDelayMs } from '../transport/index.ts';
 import { describeFailure } from './describe-failure.ts';
 import { measureStalls } from './stall.ts';
@@ -16,7 +16,7 @@ import type { JobDeps, JobOptions } from './types.ts';
 
 export type RunnerOptions = JobOptions & {
   readonly runTimeoutMs?: number;
-  readonly onRetry?: ((error: unknown, ...shard: string[]) => void) | undefined;
+  readonly onRetry?: ((error: unknown, ...shard: string[]) => unknown) | undefined;
 };
 
 /** An error that the job survives. */
@@ -47,7 +47,10 @@ export function checkJobArguments(
 /** One call of `lead`, `once`, `schedule` or `share`, from its start until it stops or fails. */
 export class Runner {
   readonly deps: JobDeps;
+  /** In the caller's namespace. */
   readonly path: string;
+  /** The path in the whole tree, which an operator needs. */
+  readonly shownPath: string;
   readonly options: RunnerOptions & { readonly lengthMs: number };
   /** Set once the job may have changed something, so that its errors have an unknown effect. */
   hasEffect = false;
@@ -58,6 +61,7 @@ export class Runner {
   constructor(deps: JobDeps, path: string, options: RunnerOptions) {
     this.deps = deps;
     this.path = path;
+    this.shownPath = deps.client.toAbsolute(path);
     this.#lengthMs = options.lengthMs ?? defaultLengthMs;
     this.options = { ...options, lengthMs: this.#lengthMs };
   }
@@ -132,9 +136,13 @@ export class Runner {
   report({ error, isOutage = false }: Setback, shard?: string): void {
     const { onRetry } = this.options;
     const subject = shard === undefined ? 'The job' : `Shard ${shard} of`;
+    if (onRetry === undefined) {
+      if (!isOutage) warnEachTime(`${subject} "${this.shownPath}": ${describeFailure(error)}`);
+      return;
+    }
     try {
-      if (onRetry !== undefined) onRetry(error, ...(shard === undefined ? [] : [shard]));
-      else if (!isOutage) warnEachTime(`${subject} "${this.path}": ${describeFailure(error)}`);
+      const result = onRetry(error, ...(shard === undefined ? [] : [shard]));
+      Promise.resolve(result).catch((thrown: unknown) => this.fail(thrown));
     } catch (thrown) {
       this.fail(thrown);
     }
@@ -146,7 +154,7 @@ export class Runner {
     work: (holder: Holder) => Promise<T>,
     release: () => Promise<void> = () => lock[Symbol.asyncDispose](),
   ): Promise<T> {
-    const holder = { entry: lock as QueueEntry, what: `the job "${this.path}"` };
+    const holder = { entry: lock as QueueEntry, what: `the job "${this.shownPath}"` };
     return this.deps.holders.run(holder, async () => {
       try {
         return await work(holder);
@@ -154,12 +162,6 @@ export class Runner {
         await release();
       }
     });
-  }
-
-  /** Returns the setback of a function that was stopped by the loss of its lock, or else `null`. */
-  toLoss({ entry }: Holder): Setback | null {
-    const isLost = QueueEntry.wasLost(entry) && !this.stopped.aborted;
-    return isLost ? { error: entry.lost.reason, isOutage: true } : null;
   }
 
   /**

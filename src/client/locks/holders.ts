@@ -4,21 +4,21 @@ import { warn } from '../common/index.ts';
 import type { Compare } from '../data/index.ts';
 import type { PendingWork } from '../transport/index.ts';
 import type { AwaitingFrame } from './awaiting-frame.ts';
-import { QueueEntry } from './queue.ts';
+import { type Caller, QueueEntry } from './queue.ts';
 
 const patienceMs = 30_000;
 
 /** A running function of the program that holds a lock. */
-export type Holder = {
+export type Holder = Caller & {
   readonly entry: QueueEntry;
   /** Such as "a function under withLock()". */
   readonly what: string;
   /** The frame that awaits the program's function, once that has started. */
   frame?: AwaitingFrame;
-  /** Set if `close` or `drain` has stopped a holder or a job that this one had started. */
+  /** Set if `close` or `drain` has refused a holder, or stopped a job, that this one had started. */
   isInterrupted?: true;
-  /** Set if a write that compared the lock's guard has failed. */
-  isGuardRefused?: true;
+  /** Set if a write that compared the lock's guard has failed, for any reason. */
+  hasGuardFailed?: true;
 };
 
 /**
@@ -73,7 +73,6 @@ export class LockHolders {
     } finally {
       this.#running.delete(holder);
       this.#runningByToken.delete(entry.token);
-      if (this.#isClosing) this.interruptCallers();
       this.#closing.delete(holder);
       if (!this.#draining.has(holder)) this.#pendingWork.end();
       if (this.#isClosing) this.#checkProgress();
@@ -85,10 +84,10 @@ export class LockHolders {
   }
 
   /** Notes the compares of a write that has failed. */
-  readonly onRefused = (compares: readonly Compare[]): void => {
+  readonly onWriteFailed = (compares: readonly Compare[]): void => {
     for (const compare of compares) {
       const holder = compare.kind === 'created' && this.#runningByToken.get(compare.revision);
-      if (holder) holder.isGuardRefused = true;
+      if (holder) holder.hasGuardFailed = true;
     }
   };
 
@@ -111,7 +110,7 @@ export class LockHolders {
       const timer = this.#clock.after(patienceMs, () => {
         const paths = [...this.#running].map(({ entry }) => `"${entry.path}"`).join(', ');
         warn(
-          `close() has waited ${patienceMs} ms for the functions that hold ${paths}; they must return when the lock's "lost" signal is aborted. close({ force: true }) releases the locks at once`,
+          `close() has waited ${patienceMs} ms for the functions that hold ${paths}; they must return when their signal, which is "lost" for a lock, is aborted. close({ force: true }) releases the locks at once`,
         );
       });
       this.#onStopped = () => {

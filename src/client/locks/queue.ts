@@ -14,10 +14,18 @@ import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './que
 import type { QueueBounds } from './queue-timeout.ts';
 import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.ts';
 
+/** A running function of the program, which may take further locks. */
+export type Caller = {
+  /** One of those locks, once its `lost` signal is aborted. */
+  lostInner?: QueueEntry;
+};
+
 /** The client methods that a queue uses. */
 export type QueueClient = QueueEntryClient & {
   readonly clock: Clock;
   readonly joinLimiter: JoinLimiter;
+  /** Returns the functions from which the current call descends. */
+  readonly listCallers: () => readonly Caller[];
   /** See `Outage.waitForEnd`. */
   readonly waitForOutageEnd: (signal: AbortSignal | undefined) => Promise<void>;
   enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
@@ -132,6 +140,7 @@ export class QueueEntry implements Lock {
   readonly #client: QueueClient;
   readonly #directory: string;
   readonly #ownsLease: boolean;
+  readonly #callers: readonly Caller[];
   readonly #lostSignal = new LazySignal();
   /** Aborted on loss, or when the file is deleted by its path, to stop watching the file. */
   readonly #ownFileWatchController = new AbortController();
@@ -146,6 +155,7 @@ export class QueueEntry implements Lock {
   #isReleased = false;
   /** Unlike `lost`, this stays false if the holder is only asked to stop. */
   #isGone = false;
+  #hasLostLease = false;
   #onBlocked: QueueBounds['onBlocked'];
   /** The release that is under way or has succeeded. */
   #releasePromise: Promise<void> | null = null;
@@ -163,6 +173,7 @@ export class QueueEntry implements Lock {
     this.token = file.revision;
     this.lease = lease;
     this.#ownsLease = ownsLease;
+    this.#callers = client.listCallers();
     this.#endsWithLease = ownsLease;
     bindMethods(this);
     this.#watchStartTimer = client.clock.after(watchDelayMs, () => {
@@ -269,7 +280,12 @@ export class QueueEntry implements Lock {
   static askToStop(entry: QueueEntry): void {
     if (entry.#isReleased || entry.#lostSignal.isAborted) return;
     const text = `The lock or leadership "${entry.path}" must be given up: the client is closing`;
-    entry.#lostSignal.abort(() => new ClusterError('ERR_LOCK_LOST', text, { effect: 'unknown' }));
+    entry.#abortLost(text);
+  }
+
+  /** Returns true if the lock was lost with its lease, as in an outage, and not by a deletion of its file. */
+  static hasLostLease(entry: QueueEntry): boolean {
+    return entry.#hasLostLease;
   }
 
   /** Unlike `!isLost`, this stays true if the holder is only asked to stop. */
@@ -470,14 +486,21 @@ export class QueueEntry implements Lock {
 
   readonly #onLeaseLost = (): void => this.#markLost('its lease is lost');
 
-  #markLost(reason: string, cause?: unknown): void {
-    if (this.#isReleased || this.#isGone) return;
-    this.#isGone = true;
-    const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
+  #abortLost(text: string, cause?: unknown): void {
+    for (const caller of this.#callers) caller.lostInner = this;
     // The signal interrupts work that has already begun, so the effect of that work is unknown.
     this.#lostSignal.abort(
       () => new ClusterError('ERR_LOCK_LOST', text, { cause, effect: 'unknown' }),
     );
+  }
+
+  #markLost(reason: string, cause?: unknown): void {
+    // After a stall, the deletion of the file may arrive before the lease's timer fires.
+    const hasLostLease = this.lease.isLost;
+    if (this.#isReleased || this.#isGone) return;
+    this.#isGone = true;
+    this.#hasLostLease = hasLostLease;
+    this.#abortLost(`The lock or leadership "${this.path}" is lost: ${reason}`, cause);
     this.#watchStartTimer?.cancel();
     this.#ownFileWatchController.abort();
     this.#endsWithLease = false;

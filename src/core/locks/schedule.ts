@@ -22,7 +22,11 @@ export type OnceRecord = RunResult & {
   readonly openToken?: number;
 };
 
-export type ScheduledResult = RunResult & { readonly dueMs: number };
+export type ScheduledResult = RunResult & {
+  readonly dueMs: number;
+  /** From 1. The records of 0.11.0 lack it. */
+  readonly attempt?: number;
+};
 
 export type ScheduleRecord = {
   readonly expression: string;

@@ -60,7 +60,7 @@ const table = [
   ['an outage',    'during',  'runs 2/1',        'resolves 2/1',       'runs 3/2',       'runs 2/1'],
   ['an outage',    'between', 'runs 1/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1'],
   ['a lost lease', 'start',   'runs 2/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1'],
-  ['a lost lease', 'during',  'runs 2/1',        'resolves 2/1',       'runs 3/2',       'runs 2/1'],
+  ['a lost lease', 'during',  'runs 2/1 lost',   'resolves 2/1 lost',  'runs 3/2 lost',  'runs 2/1 lost'],
   ['a lost lease', 'between', 'runs 1/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1'],
   ['a stall',      'start',   'runs 1/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1'],
   ['a stall',      'during',  'runs 2/1 stall',  'resolves 2/1 stall', 'runs 3/2 stall', 'runs 2/1 stall'],
@@ -82,6 +82,7 @@ const table = [
 const warningWords = {
   quota: /ERR_QUOTA_EXCEEDED/,
   disk: /ERR_DISK_FULL/,
+  lost: /is lost: its file/,
   stall: /stalled for/,
   hang: /later times wait/,
   throw: /no database/,

@@ -1,5 +1,7 @@
 // Which runs of `once` and `schedule` are recorded as done, and which are repeated.
+
 import { beforeEach, describe, expect, it } from 'vitest';
+import { when } from '../../../src/client/index.ts';
 import { waitForAbort } from '../../../src/io/async/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { World } from '../world.ts';
@@ -63,6 +65,18 @@ describe.each(Object.entries(calls))('%s', (name, call) => {
     'throws the errors of withLock': async (_, client) => {
       for (let i = 0; i < 3; i++) await client.withLock('/l', () => sleep(1000));
     },
+    'stops for the loss of another lock': async (_, client) => {
+      await using lock = await client.lock('/l');
+      await waitForAbort(lock.lost);
+    },
+    'returns if a guarded write fails': async ({ guard }, client) => {
+      while (await ignoreErrors(client.set('/out', '', { guard }))) await sleep(500);
+    },
+    'returns if a guarded transaction throws': async ({ guard }, client) => {
+      while (await ignoreErrors(client.transact({ compares: [guard] }))) await sleep(500);
+    },
+    'has a transaction that fails for another compare': ({ guard }, client) =>
+      client.transact({ compares: [guard, when.exists('/none')] }),
     'returns if its guard is refused': async ({ guard }, client) => {
       await sleep(3000);
       await ignoreErrors(client.set('/out', '', { guard }));
@@ -81,6 +95,7 @@ describe.each(Object.entries(calls))('%s', (name, call) => {
     ['close', 'looks at nothing', 1],
     ['close', 'ignores the errors of withLock', 2],
     ['close', 'throws the errors of withLock', 2],
+    ['close', 'has a transaction that fails for another compare', 1],
     ['drain', 'takes its signal', 1],
     ['drain', 'ignores the errors of withLock', 1],
   ])('after %s, a function that %s is called %i times', async (stop, work, count) => {
@@ -99,7 +114,22 @@ describe.each(Object.entries(calls))('%s', (name, call) => {
     await advance(2000);
     stops.loss();
     await advance(8000);
-    expect([runs.length, isDone(), warnings]).toEqual([count, true, []]);
+    const reports = Array(count - 1).fill(expect.stringContaining('its file was deleted'));
+    expect([runs.length, isDone(), warnings]).toEqual([count, true, reports]);
+  });
+
+  it.each([
+    'stops for the loss of another lock',
+    'returns if a guarded write fails',
+    'returns if a guarded transaction throws',
+  ])('after an outage, a function that %s is repeated', async (work) => {
+    start('a', functions[work]);
+    await advance(2000);
+    world.nodes[0].die();
+    await advance(14_000);
+    world.nodes[0].mood = 'up';
+    await advance(10_000);
+    expect([runs.length, isDone(), warnings]).toEqual([2, true, []]);
   });
 
   it('says so if another process has repeated a run that finished without its lock', async () => {

@@ -55,7 +55,7 @@ function listAdvice(
     records.length > 0 &&
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
     jobs.length > 0 &&
-      `the jobs keep what they have recorded since; to make them repeat that work, run: ${commands.formatForJobs(jobs)}`,
+      `the jobs keep what they have recorded since; to rewind them too, which can repeat their work, run: ${commands.formatForJobs(jobs)}`,
     conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
     changed.length > 0 &&
       `to undo the change to ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,

@@ -51,7 +51,8 @@ function resume(record: OpenRecord, situation: Situation): Step {
   const { catchUp, next, nowMs } = situation;
   const { attempts, last, openMs } = record;
   const delayMs = backoffMs(attempts - 1, repeatMsMin, repeatMsMax);
-  const hasFailed = last?.dueMs === openMs && last.error !== stoppedRunError;
+  const hasEnded = last?.dueMs === openMs && (last.attempt ?? attempts) === attempts;
+  const hasFailed = hasEnded && last.error !== stoppedRunError;
   const holdsUpLaterTimes =
     catchUp === 'all' || (catchUp === 'latest' && !hasFailed && attempts < interruptedAttemptsMax);
   if (holdsUpLaterTimes) return { kind: 'run', record, delayMs };

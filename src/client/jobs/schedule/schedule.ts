@@ -113,7 +113,7 @@ function loadRecord(
   text: string | null,
   { localMs, nodeMs, nowMs, startMs }: Record<'localMs' | 'nodeMs' | 'nowMs' | 'startMs', number>,
 ): ScheduleRecord {
-  const { path } = runner;
+  const { shownPath: path } = runner;
   const fasterMs = Math.floor(Math.max(localMs, nodeMs));
   const isClockWrong = Math.abs(localMs - nodeMs) > clockCheckMs;
   if (isClockWrong)
@@ -123,11 +123,11 @@ function loadRecord(
   const stored = text === null ? null : parseScheduleRecord(text);
   if (stored !== null && stored.throughMs > fasterMs + clockCheckMs)
     warn(
-      `The schedule "${path}" is recorded as done until ${formatTimestamp(stored.throughMs)}, which is in the future; check the clocks, and if that record is wrong, delete "${file.path}"`,
+      `The schedule "${path}" is recorded as done until ${formatTimestamp(stored.throughMs)}, which is in the future; check the clocks, and if that record is wrong, delete "${file.shownPath}"`,
     );
   if (stored !== null) return stored;
   if (text !== null) {
-    const message = `"${file.path}" was damaged, so the schedule starts with its next time`;
+    const message = `"${file.shownPath}" was damaged, so the schedule starts with its next time`;
     runner.report({ error: new Error(message) });
   }
   // A record that was deleted or damaged may have had runs since this process started.
@@ -157,14 +157,14 @@ async function run(
   const started = { ...record, attempts: attempts + 1, nextMs: next(dueMs) };
   const hungMs = Math.max(hungMsMin, (started.nextMs ?? Number.POSITIVE_INFINITY) - nowMs);
   const reportHang = (): void => {
-    const text = `The run for ${formatTimestamp(dueMs)} has lasted ${Math.round(hungMs / 1000)} s, and later times wait for it; if it hangs, restart this process, and limit its runs with "runTimeoutMs"`;
+    const text = `The run for ${formatTimestamp(dueMs)} has lasted ${Math.round(hungMs / 1000)} s, and later times wait for it; if it hangs, kill this process, and limit its runs with "runTimeoutMs"`;
     runner.report({ error: new Error(text) });
   };
   const outcome = await file.attempt(holder, {
     started,
     toEnded: (result) => ({
       ...(result.error === null ? closeTime(started) : started),
-      last: { ...result, dueMs },
+      last: { ...result, dueMs, attempt: started.attempts },
     }),
     work: (given, attempt) => {
       attempt.after(hungMs, reportHang);
@@ -173,7 +173,7 @@ async function run(
     },
   });
   if (outcome.kind === 'done') return;
-  const setback = outcome.kind === 'failed' ? outcome : runner.toLoss(holder);
+  const setback = outcome.kind === 'failed' ? outcome : outcome.loss;
   if (setback !== null) runner.report(setback);
 }
 

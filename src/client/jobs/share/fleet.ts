@@ -94,7 +94,7 @@ export class Fleet {
 
   /** Writes the plan whenever it is out of date, until `signal` is aborted. */
   async keepPlanning(signal: AbortSignal): Promise<void> {
-    const { clock, options, path, worker } = this.#job;
+    const { clock, options, runner, worker } = this.#job;
     const joinedAtMs = clock.now();
     for (let checkedAtMs = joinedAtMs; ;) {
       const waits = [...this.#absenceByName.values()]
@@ -116,7 +116,7 @@ export class Fleet {
       // The entry of a crashed predecessor has expired by then.
       else if (activePath !== undefined && checkedAtMs - joinedAtMs > 3 * options.lengthMs)
         warn(
-          `The worker "${worker.name}" of "${path}" has no shards, because another running worker has the same name; give each worker its own name`,
+          `The worker "${worker.name}" of "${runner.shownPath}" has no shards, because another running worker has the same name; give each worker its own name`,
         );
     }
   }

@@ -36,14 +36,14 @@ export const hasSameCheckpoints = (a: Division, b: Division): boolean =>
 
 /** @throws ERR_BAD_ARGUMENT if the checkpoints need a conversion that this worker lacks. */
 export async function checkLayout(job: Job, signal: AbortSignal): Promise<StoredLayout> {
-  const { client, options, path, worker } = job;
+  const { client, options, runner, worker } = job;
   const layout = await readLayout(job, signal);
   if (hasSameCheckpoints(layout, worker) || options.convert !== undefined) return layout;
   const directory = toCheckpointsDirectory(job, layout.generation);
   if ((await client.firstPage(`${directory}/*`, { signal })).files.length === 0) return layout;
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot share "${path}" with ${describeDivision(worker)}: its checkpoints are for ${describeDivision(layout)}; pass the same, or pass the option "convert" to make the new checkpoints from them`,
+    `Cannot share "${runner.shownPath}" with ${describeDivision(worker)}: its checkpoints are for ${describeDivision(layout)}; pass the same, or pass the option "convert" to make the new checkpoints from them`,
   );
 }
 
@@ -60,7 +60,7 @@ async function readLayout(job: Job, signal: AbortSignal): Promise<StoredLayout> 
   if (layout !== null) return { ...layout, revision: file.revision };
   throw new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot share "${job.path}": "${layoutPath}" is damaged, so the meaning of the checkpoints is unknown; restore that file with "doozer undo"`,
+    `Cannot share "${job.runner.shownPath}": "${job.client.toAbsolute(layoutPath)}" is damaged, so the meaning of the checkpoints is unknown; restore that file with "doozer undo"`,
   );
 }
 

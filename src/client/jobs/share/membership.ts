@@ -135,10 +135,10 @@ const findOther = ({ worker }: Job, entries: Entries): ShareWorker | undefined =
  * @throws ERR_BAD_ARGUMENT or ERR_TOO_LARGE if it cannot join them.
  */
 function checkJoinable(job: Job, earlier: Entries): boolean {
-  const { options, path, worker } = job;
+  const { options, runner, worker } = job;
   const other = findOther(job, earlier);
   if (other !== undefined) {
-    const conflict = `"${path}" with ${describeDivision(worker)}: the running worker "${other.name}" uses ${describeDivision(other)}`;
+    const conflict = `"${runner.shownPath}" with ${describeDivision(worker)}: the running worker "${other.name}" uses ${describeDivision(other)}`;
     if (hasSameCheckpoints(worker, other))
       warn(
         `This worker stands by to share ${conflict}; it takes over when all such workers have left`,
@@ -154,6 +154,6 @@ function checkJoinable(job: Job, earlier: Entries): boolean {
   if (names.size <= limits.shareWorkersMax) return true;
   throw new ClusterError(
     'ERR_TOO_LARGE',
-    `Cannot share "${path}": it has ${limits.shareWorkersMax} workers, which is the limit; divide the job`,
+    `Cannot share "${runner.shownPath}": it has ${limits.shareWorkersMax} workers, which is the limit; divide the job`,
   );
 }

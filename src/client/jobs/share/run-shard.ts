@@ -79,7 +79,11 @@ async function runAndRecord(run: ShardRun, holder: Holder): Promise<number> {
 
 /** Returns the failure if it counts against this worker: neither the cluster nor a request to stop explains it. */
 function reportOutcome({ job: { runner }, name }: ShardRun, outcome: Outcome): Setback | null {
-  if (outcome.kind === 'stopped') return null;
+  if (outcome.kind === 'stopped') {
+    // The worker reports the loss of a lease once for all its shards.
+    if (outcome.loss?.isOutage === false) runner.report(outcome.loss, name);
+    return null;
+  }
   if (outcome.kind === 'done') {
     const setback = { error: new Error('The task returned before its signal, so it starts again') };
     runner.report(setback, name);

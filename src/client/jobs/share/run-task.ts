@@ -56,7 +56,7 @@ export async function runTask(
     if (attempt.hasEnded || !QueueEntry.isHeld(lock))
       throw new ClusterError(
         'ERR_LOCK_LOST',
-        `Cannot save shard ${name} of "${job.path}": this task is no longer its owner`,
+        `Cannot save shard ${name} of "${job.runner.shownPath}": this task is no longer its owner`,
       );
     pendingSaves++;
     restartTimeout();

@@ -148,6 +148,17 @@ describe('an interrupted time', () => {
     expect(dues()).toEqual(expected);
   });
 
+  it('is resumed although an earlier attempt has thrown', async () => {
+    const task = ({ guard, signal }) => {
+      if (runs.length === 1) throw new Error('blip');
+      if (runs.length > 2) return;
+      return sleep(12_000).then(() => world.cluster.delete(guard.path) && waitForAbort(signal));
+    };
+    start('a', { task });
+    await advanceTo(28);
+    expect(dues()).toEqual([10, 10, 10, 20]);
+  });
+
   it('holds up the later times for three attempts, if it kills every process', async () => {
     const task = ({ due, guard, signal }) => {
       if (due - world.originMs !== 10_000) return;
@@ -182,6 +193,8 @@ describe('a run that hangs', () => {
     expect(readRecord().last.error).toContain('has run for 2000 ms');
     await advanceTo(21);
     expect([dues(), warnings]).toEqual([[10, 10, 20], [expect.stringContaining('runTimeoutMs')]]);
+    await advanceTo(43);
+    expect(warnings.slice(1)).toEqual([expect.stringContaining('runs beside its successors')]);
   });
 });
 
@@ -294,6 +307,24 @@ it('repeats no time after its record is deleted', async () => {
   world.cluster.delete('/job/.schedule');
   await advanceTo(42);
   expect(dues()).toEqual([10, 20, 30, 40]);
+});
+
+it('names the whole path in a namespace', async () => {
+  world.cluster.set('/shop/job/.schedule', '{');
+  void world
+    .client()
+    .namespace('/shop')
+    .schedule('/job', '@daily', () => {});
+  await advanceTo(1);
+  expect(warnings).toEqual([expect.stringContaining('"/shop/job": "/shop/job/.schedule" was')]);
+});
+
+it('rejects if an asynchronous onRetry does', async () => {
+  const error = new Error('enough');
+  const fail = () => Promise.reject(error);
+  const { result } = start('a', { task: fail, onRetry: fail });
+  await advanceTo(11);
+  expect(result.of()).toBe(error);
 });
 
 it('rejects without permission', async () => {
