@@ -31,7 +31,8 @@ async function runJobs(): Promise<string> {
   return `--to ${revision} --yes`;
 }
 
-const findAdvice = (errors: string): string => /repeat their work, run: doozer (.*)/.exec(errors)[1];
+const findAdvice = (errors: string): string =>
+  /repeat their work, run: doozer (.*)/.exec(errors)[1];
 
 describe('an undo of a directory above a job', () => {
   it('repeats no step, due time or shard of a real service', async () => {
