@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { SlowestFirst, timesReporter } from './test/support/file-times.ts';
 import { codeCacheEnv, filesUnder } from './tools/lib/files.mjs';
 
 const root = RegExp.escape(import.meta.dirname.replaceAll('\\', '/'));
@@ -107,6 +108,9 @@ export default defineConfig({
     globalSetup: ['test/support/build.ts', 'test/support/programs.ts'],
     setupFiles: [...mutantSetup, 'test/support/setup.ts'],
     pool: 'forks',
+    sequence: { sequencer: SlowestFirst },
+    // The times come first, so that the failures end the output.
+    ...(process.env['CI'] !== undefined && { reporters: [timesReporter, 'default'] }),
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 300_000,
     hookTimeout: 300_000,

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './lib/ensure.mjs';
+import { ensureBuilt, runNode } from './lib/ensure.mjs';
 import { top } from './lib/files.mjs';
 import { pack } from './lib/pack.mjs';
 import { hashFile, writeTarball } from './release/archive.mjs';
@@ -50,6 +50,18 @@ function parseOptions() {
   }
 }
 
+/** Every release must open the stored data of all earlier ones, of which CI opens only a part. */
+async function checkStoredData() {
+  // With CI, a sample whose program is missing fails instead of being skipped.
+  process.env.CI = '1';
+  delete process.env.RELEASE_TURN;
+  if ((await runNode(join(top, 'tools', 'test.mjs'), '--nightly', 'test/released/data')) === 0)
+    return;
+  throw new Error(
+    'the stored data of an earlier release does not open; see the failures above, and test/released/README.md for the programs that they need',
+  );
+}
+
 async function release({ names, ...options }, scratch) {
   // Imported after the build, which installs the package that the licences need.
   const { assembleTree } = await import('./release/tree.mjs');
@@ -63,6 +75,7 @@ async function release({ names, ...options }, scratch) {
   mkdirSync(out, { recursive: true });
   // Only a complete run leaves checksums.
   rmSync(sums, { force: true });
+  if (!isTest) await checkStoredData();
   const lines = [];
   const record = (file) => {
     lines.push(`${hashFile(file)}  ${basename(file)}\n`);

@@ -31,7 +31,7 @@ jobs:
             echo "The tag is $GITHUB_REF_NAME, but package.json has $version; tag the commit v$version" >&2
             exit 1
           fi
-      - run: apt-get update && apt-get install -y --no-install-recommends binutils gpgv xz-utils
+      - run: apt-get update && apt-get install -y --no-install-recommends binutils etcd-client etcd-server faketime gpgv iproute2 xz-utils
       # This downloads Node from its own site. Files from any other source would not be in dist/release.
       - run: npm run release
       - name: Test the files for amd64

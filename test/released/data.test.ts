@@ -67,19 +67,19 @@ function isSelected(release, check) {
   const isLatest = release === releases.findLast((other) => hasSamples(other, check));
   if ((isNightly && isLatest) || isTonight(release)) return true;
   if (isQuick) return isLatest && check.isMain;
+  if (check.isMain) return true;
   if (check.isSlow || isLarge(release, check)) return false;
-  // Only the earliest releases have a small sample with a snapshot and a log after it.
-  if (check.needs.includes('lone')) return true;
-  return isLatest && (release === releases.at(-1) || check.isMain || sampledChecks.includes(check));
+  return isLatest && (release === releases.at(-1) || sampledChecks.includes(check));
 }
 
 function unpack(release, checks) {
   const samples = new Sandbox();
-  if (checks.every(({ needs }) => needs.includes('lone')))
-    return samples.unpack(release.version, 'folders.tgz', ['*lone*']);
-  samples.unpack(release.version);
-  if (checks.some((check) => isLarge(release, check)))
-    samples.unpack(release.version, 'large-folders.tgz');
+  // The archives unpack to gigabytes, of which most runs need one sample.
+  const select = (some) => (some.every(({ needs }) => needs.includes('lone')) ? ['*lone*'] : []);
+  samples.unpack(release.version, 'folders.tgz', select(checks));
+  const largeChecks = checks.filter((check) => isLarge(release, check));
+  if (largeChecks.length > 0)
+    samples.unpack(release.version, 'large-folders.tgz', select(largeChecks));
   return samples;
 }
 

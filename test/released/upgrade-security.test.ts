@@ -4,7 +4,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { freeAddresses } from '../../firedrills/support/processes.ts';
-import { pickShare } from '../support/scale.ts';
 import { RollingUpgrade } from './rolling-upgrade.ts';
 import { Sandbox } from './support.ts';
 
@@ -13,7 +12,7 @@ const setUps = [
   ['with anonymous readers', 'secret', { DOOZERD_ANONYMOUS_READ: 'true' }],
 ];
 
-it.each(pickShare(setUps, 2))(
+it.each(setUps)(
   'a cluster %s is upgraded and rolled back without a failed request',
   async (_, secret, step) => {
     const sandbox = new Sandbox();

@@ -9,16 +9,19 @@ export const scale = (
   quick = Math.ceil(ci / 4),
 ): number => (isNightly ? nightly : isQuick ? quick : ci);
 
-const seed = Number(process.env['RANDOM_SEED'] ?? 1);
+/** `.ci/run` derives it from the commit, so that successive commits run all cases. */
+const seed = Number(process.env['SAMPLE_SEED'] ?? 1);
+if (!Number.isSafeInteger(seed) || seed < 1)
+  throw new Error(`SAMPLE_SEED is "${process.env['SAMPLE_SEED']}"; give a whole number from 1`);
 
 /**
  * Returns the columns to run in one row of a table of cases: all in the nightly tier, otherwise one.
- * Successive rows get successive columns, and `RANDOM_SEED` shifts them.
+ * Successive rows get successive columns, and `SAMPLE_SEED` shifts them.
  */
 export const pickColumns = <T>(columns: readonly T[], row: number): readonly T[] =>
   isNightly ? columns : columns.filter((_, i) => i === (row + seed - 1) % columns.length);
 
-/** Returns all cases in the nightly tier, otherwise one in `step` of them. `RANDOM_SEED` shifts them. */
+/** Returns all cases in the nightly tier, otherwise one in `step` of them. `SAMPLE_SEED` shifts them. */
 export const pickShare = <T>(cases: readonly T[], step: number): readonly T[] =>
   isNightly
     ? cases
