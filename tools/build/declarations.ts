@@ -29,7 +29,7 @@ export function collectDeclarations(file: string, found = new Set<string>()): Se
   found.add(file);
   const text = readFileSync(file, 'utf8');
   for (const [, name] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)['"]/g)) {
-    collectDeclarations(join(dirname(file), name.replace(/\.[jt]s$/, '.d.ts')), found);
+    collectDeclarations(join(dirname(file), name!.replace(/\.[jt]s$/, '.d.ts')), found);
   }
   return found;
 }

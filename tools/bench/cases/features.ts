@@ -196,7 +196,7 @@ export const featureCases = [400, 4000].map((size) => ({
       return stdout;
     };
     const http: Site['http'] = async (method, path, body) => {
-      const response = await fetch(`http://${address}${path}`, { method, body });
+      const response = await fetch(`http://${address}${path}`, { method, body: body ?? null });
       const text = await response.text();
       if (!response.ok) throw new Error(`${method} ${path} failed: ${text}`);
     };
