@@ -73,15 +73,18 @@ export async function findUnselectedWrites(
 export async function findMassDeletion(
   client: Client,
   { selectors }: Selection,
-  { changes }: FilePlan,
+  plan: FilePlan,
 ): Promise<{ readonly deletedCount: number; readonly keptCount: number } | null> {
+  const { changes } = plan;
+  // These stay however early the target is, so they must not outnumber the deleted files.
+  const records = new Set(plan.listSkipped('job').map(({ path }) => path));
   const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
   const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
   for (const { glob, matches } of selectors) {
     if (kept.size >= deleted.size) return null;
     for await (const { lease, path } of client.walk(glob.text)) {
-      if (!lease && matches(path) && !deleted.has(path) && kept.add(path).size >= deleted.size)
-        return null;
+      if (lease || !matches(path) || deleted.has(path) || records.has(path)) continue;
+      if (kept.add(path).size >= deleted.size) return null;
     }
   }
   return { deletedCount: deleted.size, keptCount: kept.size };

@@ -3,6 +3,7 @@ import type { Client } from '../../client/index.ts';
 import {
   type JobRecordPlacement,
   layoutFileName,
+  locateEntry,
   locateJobRecord,
 } from '../../core/locks/index.ts';
 import { readIntent, type WriteRecord } from '../../core/undo/index.ts';
@@ -40,7 +41,7 @@ export class JobRecords {
 
   /** Returns true if `path` may be a record of a job, and no argument at or below that job selects it. */
   mayProtect(path: string): boolean {
-    return this.#locate(path) !== null;
+    return locateProtected(this.#selection, path) !== null;
   }
 
   listFollowedPaths(): string[] {
@@ -55,7 +56,7 @@ export class JobRecords {
   /** Takes the writes to a selected file, from the first that is to be undone. */
   async follow(record: WriteRecord, readPrevious: () => Promise<Uint8Array>): Promise<void> {
     const { kind, path, previous, revision } = record;
-    const placement = this.#locate(path);
+    const placement = locateProtected(this.#selection, path);
     if (placement === null) return;
     this.notePath(path);
     const trail = this.#trailByPath.get(path);
@@ -84,11 +85,10 @@ export class JobRecords {
     isPastLate = false,
   ): Promise<PlannedChange | null> {
     const { current, path } = file;
-    const placement = this.#locate(path);
+    const placement = locateProtected(this.#selection, path);
     if (placement === null) return null;
-    const { jobPrefix, kind } = placement;
-    if (kind === 'checkpoint' && !(await this.#hasLayout(client, jobPrefix))) return null;
-    const jobPath = jobPrefix.slice(0, -1) || '/';
+    if (!(await isRecord(client, placement, this.#hasLayoutByPath))) return null;
+    const jobPath = placement.jobPrefix.slice(0, -1) || '/';
     const trail = this.#trailByPath.get(path);
     const isLatestKnown = trail?.revision === (current?.revision ?? 0);
     if (isLatestKnown ? trail.isLatestByJob : current !== null)
@@ -99,24 +99,51 @@ export class JobRecords {
     if (trail?.replaced !== undefined) return { ...file, past: trail.replaced, job };
     return isPastLate && file.past !== null ? { ...file, job } : null;
   }
+}
 
-  #locate(path: string): JobRecordPlacement | null {
-    const placement = locateJobRecord(path);
-    if (placement === null) return null;
-    const isGiven = this.#selection.selectors.some(
-      ({ glob, matches }) => glob.literalPrefix.startsWith(placement.jobPrefix) && matches(path),
-    );
-    return isGiven ? null : placement;
-  }
+/** Returns `null` also if an argument at or below the job selects `path`. */
+function locateProtected({ selectors }: Selection, path: string): JobRecordPlacement | null {
+  const placement = locateJobRecord(path);
+  if (placement === null) return null;
+  const isGiven = selectors.some(
+    ({ glob, matches }) => glob.literalPrefix.startsWith(placement.jobPrefix) && matches(path),
+  );
+  return isGiven ? null : placement;
+}
 
-  async #hasLayout(client: Client, jobPrefix: string): Promise<boolean> {
-    const path = jobPrefix + layoutFileName;
-    let hasLayout = this.#hasLayoutByPath.get(path);
-    if (hasLayout === undefined) {
-      const ignore = ignoreErrors('ERR_ACCESS_DENIED', 'ERR_IS_DIRECTORY', 'ERR_NOT_DIRECTORY');
-      hasLayout = Boolean(await client.get(path).catch(ignore));
-      this.#hasLayoutByPath.set(path, hasLayout);
-    }
-    return hasLayout;
+/** Returns false for a file that only has the path of a checkpoint. Caches its reads in `hasLayoutByPath`. */
+async function isRecord(
+  client: Client,
+  { jobPrefix, kind }: JobRecordPlacement,
+  hasLayoutByPath: Map<string, boolean>,
+): Promise<boolean> {
+  if (kind !== 'checkpoint') return true;
+  const path = jobPrefix + layoutFileName;
+  let hasLayout = hasLayoutByPath.get(path);
+  if (hasLayout === undefined) {
+    const ignore = ignoreErrors('ERR_ACCESS_DENIED', 'ERR_IS_DIRECTORY', 'ERR_NOT_DIRECTORY');
+    hasLayout = Boolean(await client.get(path).catch(ignore));
+    hasLayoutByPath.set(path, hasLayout);
   }
+  return hasLayout;
+}
+
+/** Returns a test for the writes of jobs that an undo of `selection` does not rewind. */
+export function createJobWriteTest(
+  client: Client,
+  selection: Selection,
+): (record: WriteRecord) => Promise<boolean> {
+  const hasLayoutByPath = new Map<string, boolean>();
+  return async (record) => {
+    const placement = locateProtected(selection, record.path);
+    if (placement === null || !isByJob(record, placement)) return false;
+    return isRecord(client, placement, hasLayoutByPath);
+  };
+}
+
+/** Returns true if a file that is skipped for its lease belongs to a lock, such as that of a running job. */
+export function isLockFile({ past, path }: PlannedChange): boolean {
+  if (past?.isLeased === false) return false;
+  const file = { path, created: 0, changed: 0, isLeased: true, etcdLeaseId: undefined };
+  return locateEntry(file) !== null || locateJobRecord(path)?.kind === 'other';
 }

@@ -1,13 +1,17 @@
 // `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
 import { DocumentError } from '../../../core/documents/index.ts';
-import { describeGaps, skipReasons } from '../../../core/undo/index.ts';
+import { describeGaps, formatPaths, skipReasons } from '../../../core/undo/index.ts';
 import { directoryPrefix } from '../../../operations/files/listing.ts';
 import { readHistory } from '../../../operations/history/retained-history.ts';
+import { createJobWriteTest, isLockFile } from '../../../operations/undo/job-records.ts';
 import { FilePlan } from '../../../operations/undo/plan.ts';
+import type { Selection } from '../../../operations/undo/selection.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
 import { rejectMassDeletion } from '../undo/checks.ts';
+import { UndoCommands } from '../undo/commands.ts';
+import { adviseOnJobs } from '../undo/remainder.ts';
 import { parseToRequest, type UndoRequest } from '../undo/request.ts';
 import { beginUndo } from '../undo/run.ts';
 import { parseSelection } from '../undo/selection.ts';
@@ -30,7 +34,7 @@ export async function rollBack(
     options: { ...context.options, etcdPrefix: [], kubernetesNamespace: [] },
   };
   const selection = parseSelection(undo, [path]);
-  const to = context.options.to ?? `doozer:${(await findLastChange(context, path)) - 1}`;
+  const to = context.options.to ?? `doozer:${(await findLastChange(context, path, selection)) - 1}`;
   const request = parseToRequest(context, selection, to);
   const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
   return makeChange(context, path, async () => {
@@ -40,17 +44,14 @@ export async function rollBack(
       await checkArguments(context, request, plan);
       if (plan.gapsEndRevision > 0)
         context.printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
-      const [skipped] = plan.skipped;
-      if (skipped !== undefined)
-        throw new CliError(
-          `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
-        );
+      rejectSkippedSettings(plan);
       if (context.options.to === undefined && plan.changes.length === 0)
         throw new CliError(
           `Error: the last write of ${path} left it as it was, so nothing was rolled back; name a version from "doozer history" with --to`,
           status.not,
         );
       if (target.format === null) await checkDirectoryPlan(context, given, request, plan);
+      reportSkipped(context, request, revision, plan);
       await beginUndo(undo, request, revision, plan);
       const change = await (target.format === null
         ? planDirectory(context, path, plan)
@@ -62,16 +63,49 @@ export async function rollBack(
   });
 }
 
-/** Returns the first revision of the last command or request that changed `path`. @throws CliError */
-async function findLastChange({ connect }: CommandContext, path: string): Promise<number> {
+/** Only the records of jobs and the files of locks may stay, because they are not settings. @throws CliError */
+function rejectSkippedSettings({ skipped }: FilePlan): void {
+  for (const { file, reason } of skipped) {
+    if (reason === 'job' || (reason === 'leased' && isLockFile(file))) continue;
+    throw new CliError(
+      `Error: cannot roll back ${file.path}: it ${skipReasons[reason]}; nothing was written`,
+    );
+  }
+}
+
+function reportSkipped(
+  context: CommandContext,
+  request: UndoRequest,
+  revision: number,
+  plan: FilePlan,
+): void {
+  const paths = plan.skipped.map(({ file }) => file.path);
+  if (paths.length > 0)
+    context.printNotice(`doozer: skipping the files of jobs and locks: ${formatPaths(paths)}`);
+  const jobs = plan.listKeptJobs();
+  if (jobs.length === 0) return;
+  // The doubts that a rollback lifts are not those of the undo.
+  const undo = { ...context, options: { etcdPrefix: [], kubernetesNamespace: [] } };
+  context.printNotice(`doozer: ${adviseOnJobs(new UndoCommands(undo, request, revision), jobs)}`);
+}
+
+/** Returns the first revision of the last command or request that changed `path`, other than a job's. @throws CliError */
+async function findLastChange(
+  { connect }: CommandContext,
+  path: string,
+  selection: Selection,
+): Promise<number> {
   const client = await connect();
   const stored = await client.stat(path);
   // A file knows its revision even if only the backup has its previous version.
   if (stored?.kind === 'file') return stored.revision;
   const history = await readHistory(client, `${path}**`, null, false, { allowsGaps: true });
   let last: { readonly id: string | number; readonly revision: number } | null = null;
-  for await (const { isLeased, path: own, previous, revision, source } of history.changes) {
+  const isJobWrite = createJobWriteTest(client, selection);
+  for await (const record of history.changes) {
+    const { isLeased, path: own, previous, revision, source } = record;
     if (isLeased || previous?.isLeased || !`${own}/`.startsWith(directoryPrefix(path))) continue;
+    if (await isJobWrite(record)) continue;
     const first = source?.firstRevision ?? revision;
     const id = typeof source?.tag === 'string' ? source.tag : first;
     if (last === null || last.id !== id) last = { id, revision: first };

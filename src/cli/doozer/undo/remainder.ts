@@ -37,6 +37,9 @@ export function reportOutcome(
 const listLeftPaths = ({ skipped }: FilePlan): string[] =>
   skipped.filter(({ reason }) => reason !== 'createdLater').map(({ file }) => file.path);
 
+export const adviseOnJobs = (commands: UndoCommands, jobs: readonly string[]): string =>
+  `the jobs keep what they have recorded since; to rewind them too, which can repeat their work, run: ${commands.formatForJobs(jobs)}`;
+
 function listAdvice(
   commands: UndoCommands,
   plan: FilePlan,
@@ -54,8 +57,7 @@ function listAdvice(
       'only a backup has the dropped versions of busy files; name one with --backup, and use --to',
     records.length > 0 &&
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
-    jobs.length > 0 &&
-      `the jobs keep what they have recorded since; to rewind them too, which can repeat their work, run: ${commands.formatForJobs(jobs)}`,
+    jobs.length > 0 && adviseOnJobs(commands, jobs),
     conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
     changed.length > 0 &&
       `to undo the change to ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,
