@@ -6,7 +6,7 @@ import {
   locateEntry,
   locateJobRecord,
 } from '../../core/locks/index.ts';
-import { readIntent, type WriteRecord } from '../../core/undo/index.ts';
+import { isUndoable, readIntent, type WriteRecord } from '../../core/undo/index.ts';
 import { ignoreErrors } from '../errors.ts';
 import type { FilePlan, PastFile, PlannedChange } from './plan.ts';
 import type { Selection } from './selection.ts';
@@ -57,7 +57,8 @@ export class JobRecords {
   async follow(record: WriteRecord, readPrevious: () => Promise<Uint8Array>): Promise<void> {
     const { kind, path, previous, revision } = record;
     const placement = locateProtected(this.#selection, path);
-    if (placement === null) return;
+    // A released lock of the job is not a deleted record.
+    if (placement === null || !isUndoable(record)) return;
     this.notePath(path);
     const trail = this.#trailByPath.get(path);
     const isLatestByJob = isByJob(record, placement);
