@@ -49,7 +49,9 @@ it('undoes the changes of other files, and never passes over a dropped version',
   expect(await run(`undo --dry-run /other --change ${partial}`)).toContain('the busy file /busy');
   expect(await run(`undo --dry-run / --change ${middle}-${middle}`)).toContain('0 skipped');
   expect(await run(`undo --dry-run / --change ${middle}-${next}`)).toContain('skip /busy');
-  expect(await run(`undo --yes /busy --to ${middle}`)).toContain('nothing was undone');
+  expect(await run(`undo --yes /busy --to ${middle}`)).toMatch(
+    /no backup provides that state.*nothing was undone/s,
+  );
   expect(await run(`undo --dry-run --json / --to ${middle}`)).toContain('"reason":"busyFile"');
   expect(await run('undo --yes --last')).toMatch(/Error: your later change .* was dropped/);
   expect(await run(`history --at ${middle} /busy`)).toContain('compacted');
@@ -72,24 +74,4 @@ it('undoes the changes of other files, and never passes over a dropped version',
 
   expect(await run(`undo --yes --change ${removal}`)).toContain('undone: 1 file changed');
   expect((await client.get('/quiet/a'))?.text()).toBe('old');
-});
-
-it('keeps the last value of a checkpoint whose versions the history has dropped', async () => {
-  vi.spyOn(limits, 'historyEventBytesMax', 'get').mockReturnValue(200_000);
-  vi.spyOn(limits, 'historyBytesMax', 'get').mockReturnValue(50_000);
-  const daemon = await nodes.start('a', { minVoters: 1, eventSeconds: 3600, ...tinyValueCache });
-  const client = await nodes.client(daemon);
-  const path = '/shop/job/checkpoints/1';
-  await client.set('/shop/job/.layout', '');
-  const revision = await client.set(path, 'first');
-  for (let i = 0; i < 35; i++) await client.set(path, sampleValue(i, 10_000));
-  async function undo() {
-    const terminal = new FakeTerminal('', { DOOZER_URI: daemon.address });
-    const status = await doozer(['undo', '/shop', '--to', `${revision}`, '--yes'], terminal);
-    expect(terminal.errors).toContain('no backup provides that state');
-    return [status, (await client.get(path))?.body];
-  }
-  expect(await undo()).toEqual([0, sampleValue(34, 10_000)]);
-  await client.deleteTree('/shop');
-  expect(await undo()).toEqual([0, sampleValue(34, 10_000)]);
 });

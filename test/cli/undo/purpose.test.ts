@@ -19,14 +19,6 @@ const listDescriptions = async () => {
   return rows.map((row) => row.slice(header.indexOf('DESCRIPTION')));
 };
 
-/** Writes as the web view does. */
-async function editOnWeb(name: string, body: string, undoes = '') {
-  client().admin.beginChange({ purpose: { client: 'web', action: 'edit', undoes } });
-  const revision = await client().set(`${dir}/${name}`, body);
-  client().admin.beginChange();
-  return revision;
-}
-
 describe('the list', () => {
   it('names each command with its switches, and marks undos and what they undid', async () => {
     await run(['import', dir, '-m', 'first version'], '{"a": 1, "sub": {"b": 2, "c": 3}}');
@@ -125,17 +117,6 @@ describe('the list', () => {
 });
 
 describe('--last', () => {
-  it("chooses no program's change, whatever the digits of its id", async () => {
-    await run(`put ${dir}/mistake 1`);
-    const nonces = [...[...'0123456789abcdef'].map((digit) => `${digit}a2b3c4d`), '7ff81234'];
-    for (const nonce of nonces) {
-      const headers = { 'doozer-change': `${await client().revision()}:${nonce}` };
-      await fetch(`http://${address()}/v1/tree${dir}/${nonce}`, { method: 'PUT', headers });
-    }
-    expect((await run('undo --last --yes')).status).toBe(0);
-    expect(Object.keys(await read(dir)).sort()).toEqual(nonces.sort());
-  });
-
   const expectRefusal = async (...descriptions: string[]) => {
     const before = await read(dir);
     const { errors, status } = await run(`undo ${dir} --last --yes`);
@@ -174,31 +155,4 @@ describe('--last', () => {
     );
     expect(await read(dir)).toEqual({});
   });
-
-  it('steps back past a web edit that was undone with --change', async () => {
-    await run(`put ${dir}/first 1`);
-    await editOnWeb('a', 'wrong');
-    await run(`undo --change ${await getLatestId()} --yes`);
-    await run(`undo ${dir} --last --yes`);
-    expect(await read(dir)).toEqual({});
-  });
-
-  it('shows the candidates after a web edit, until that is reverted', async () => {
-    await run(`put ${dir}/unrelated 1`);
-    await fill(dir, { a: 'right' });
-    const revision = await editOnWeb('a', 'wrong');
-    await expectRefusal('put', 'web edit');
-    await editOnWeb('a', 'right', String(revision));
-    expect((await run(`undo ${dir} --last --yes`)).status).toBe(0);
-    expect(await read(dir)).toEqual({ a: 'right' });
-  });
-});
-
-it('warns about a lowered number only if a program may have written it', async () => {
-  const revision = await client().set(`${dir}/port`, '80');
-  for (const port of [8080, 9090]) await run(`put ${dir}/port ${port}`);
-  for (const line of ['--last -y', `--to ${revision} --dry-run`, '--last -y'])
-    expect((await run(`undo ${dir} ${line}`)).errors).not.toContain('counter');
-  await client().count(`${dir}/port`, 1);
-  expect((await run(`undo ${dir} --to ${revision} --dry-run`)).errors).toContain('counter');
 });

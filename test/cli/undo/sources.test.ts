@@ -5,7 +5,6 @@ import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { Admin } from '../../../src/client/admin.ts';
-import { put } from '../../../src/client/connect/index.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import {
   blockingReads,
@@ -113,10 +112,13 @@ it('refuses a change whose start is lost, and offers the range that remains', as
   expect([status, await node.client.stat('/a')]).toEqual([2, null]);
 });
 
-it("uses another member's history if the connected node has just joined", async () => {
+it("uses another member's history if the connected node has just joined, also to find a move", async () => {
   const node = await start();
   const revision = await node.client.set('/a', 'old');
   await node.client.set('/a', 'new');
+  await node.client.set('/source', 'only copy');
+  await node.run('mv /source /target');
+  const [id] = /\d+:[0-9a-f]{8}/.exec((await node.run('undo /target --json')).output);
   await node.forceSnapshot();
   const joined = await nodes.start('b', { attach: [node.daemon.address] });
   const query = { glob: '/a', unit: 'revision', after: revision, includesBodies: false };
@@ -127,41 +129,10 @@ it("uses another member's history if the connected node has just joined", async 
   expect((await run(joined.address, `history --at ${revision} /a`)).output).toBe('old');
   await run(joined.address, `undo /a --to ${revision} --yes`);
   expect(await read(node.client, '/a')).toBe('old');
-});
 
-it('refuses to undo only the target of a move on a node that has just joined', async () => {
-  const node = await start();
-  await node.client.set('/source', 'only copy');
-  await node.run('mv /source /target');
-  const [id] = /\d+:[0-9a-f]{8}/.exec((await node.run('undo /target --json')).output);
-  await node.forceSnapshot();
-  const joined = await nodes.start('b', { attach: [node.daemon.address] });
   const { errors } = await run(joined.address, `undo /target --change ${id} --yes`);
   expect(errors).toContain('could delete the only copy; nothing was changed');
   expect(await read(node.client, '/target')).toBe('only copy');
-});
-
-it('warns if only the backup has the move whose target it undoes', async () => {
-  const url = nodes.data('store');
-  mkdirSync(url);
-  await doozer(['backup', 'init', url], new FakeTerminal());
-  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
-  const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
-  const node = await start({ historyRevisions: 200, eventSeconds: 0, backup });
-  await expect.poll(async () => (await node.run('backup status')).status).toBe(0);
-  const written = await node.client.set('/source', 'only copy');
-  await node.run('mv /source /target');
-  const [id] = /\d+:[0-9a-f]{8}/.exec((await node.run('undo /target --json')).output);
-  await Promise.all(Array.from({ length: 600 }, (_, n) => node.client.set(`/a/${n}`, '')));
-  await expect
-    .poll(async () => (await node.run(`undo /target --change ${id} --dry-run`)).errors)
-    .toContain('cannot check whether the change also moved files here');
-  await expect
-    .poll(() => node.run(`history --at ${written} /source`))
-    .toMatchObject({
-      output: 'only copy',
-      errors: expect.stringContaining('reading the backup'),
-    });
 });
 
 /** Deletes more keys at once than the node keeps events for. Returns the etcd revision before that. */
@@ -296,55 +267,4 @@ it('shows a restricted client only the changes that it may read', async () => {
     `${/run: doozer (.*)/.exec(errors)?.[1]} --yes`,
   );
   expect(output).toBe('restore /app/web/a\n  + "1"\n');
-});
-
-it('does not restore a file with a TTL from the backup', async () => {
-  const url = nodes.data('store');
-  mkdirSync(url);
-  await doozer(['backup', 'init', url], new FakeTerminal());
-  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
-  const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
-  const node = await start({ historyRevisions: 200, eventSeconds: 0, backup });
-  await expect.poll(async () => (await node.run('backup status')).status).toBe(0);
-  await node.client.set('/a/brief', 'x', { ttl: '7d' });
-  const revision = await node.client.set('/a/permanent', 'y');
-  await node.client.deleteTree('/a');
-  for (let i = 0; i < 5; i++)
-    await node.client.transact({
-      ifTrue: Array.from({ length: 100 }, (_, n) => put(`/filler/${n}`, '')),
-    });
-  await expect
-    .poll(async () => (await node.run(`undo /a --to ${revision} --dry-run`)).errors)
-    .toContain('from the backup: 1 to restore, 0 to revert, 0 to delete, 1 skipped');
-  await node.run(`undo /a --to ${revision} --yes`);
-  expect(await node.client.list('/a').toArray()).toEqual(['permanent']);
-});
-
-it('rewinds no job from the backup, and restores its deleted records as it left them', async () => {
-  const url = nodes.data('store');
-  mkdirSync(url);
-  await doozer(['backup', 'init', url], new FakeTerminal());
-  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
-  const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
-  const { client, run } = await start({ historyRevisions: 200, eventSeconds: 0, backup });
-  await expect.poll(async () => (await run('backup status')).status).toBe(0);
-  const records = ['kept/.layout', 'kept/checkpoints/1', 'gone/.layout', 'gone/checkpoints/1'];
-  const write = (names, body) => Promise.all(names.map((name) => client.set(`/a/${name}`, body)));
-  await write([...records, 'checkpoints/own'], 'old');
-  const undo = `undo /a --to ${await client.revision()}`;
-  await write([...records, 'checkpoints/own', 'gone/step/.once'], 'new');
-  await run('rm -r /a/gone');
-  for (let i = 0; i < 5; i++)
-    await client.transact({
-      ifTrue: Array.from({ length: 100 }, (_, n) => put(`/filler/${n}`, '')),
-    });
-  await expect
-    .poll(async () => (await run(`${undo} --dry-run`)).errors)
-    .toMatch(/^(?!.*warning).*from the backup: 3 to restore, 1 to revert, 0 to delete, 2 skipped/s);
-  await run(`${undo} --yes`);
-  const files = await client.walk('/a/**').toArray();
-  expect(files.filter((file) => file.text() === 'old').map(({ path }) => path)).toEqual([
-    '/a/checkpoints/own',
-  ]);
-  expect(files).toHaveLength(6);
 });

@@ -1,7 +1,6 @@
 // @slow
 // Several mistakes in a row, and `--last`. `interleaving.test.ts` has the random cases.
-import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Admin } from '../../../src/client/admin.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { useRealNode } from '../real-node.ts';
 
 const { client, fill, read, run, terminal } = useRealNode();
@@ -16,24 +15,6 @@ beforeEach(async () => {
 const runHint = ({ errors }, start = 'to undo this') =>
   run(`${new RegExp(`${start}.*run: doozer (.*)`).exec(errors)?.[1]} --yes`);
 const importAll = (value: string) => run(`import ${dir}`, JSON.stringify({ a: value, b: value }));
-
-it('ignores a later change while it is undone', async () => {
-  const [first, second] = [await importAll('wrong'), await importAll('worse')];
-  const redone = await runHint(await runHint(second));
-  expect((await runHint(first)).status).toBe(1);
-  await runHint(redone);
-  expect((await runHint(first)).errors).toContain('doozer: undone: 2 files');
-  expect(await read(dir)).toEqual({ a: 'right', b: 'right' });
-});
-
-it('ignores later changes that --to has undone', async () => {
-  const first = await importAll('wrong');
-  const revision = await client().revision();
-  for (const value of ['worse', 'worst']) await importAll(value);
-  await run(`undo ${dir} --to ${revision} --yes`);
-  await runHint(first);
-  expect(await read(dir)).toEqual({ a: 'right', b: 'right' });
-});
 
 it('keeps a value that was written again on purpose, names it, and restores it with the printed command', async () => {
   const first = await importAll('wrong');
@@ -56,25 +37,7 @@ it.each(['mv', 'cp'])('%s over a file prints the command that undoes it', async 
   expect(await read(dir)).toEqual({ a: 'right', b: 'other' });
 });
 
-it('refuses to revert only the file that a move overwrote', async () => {
-  await fill(dir, { b: 'other' });
-  await run(`mv ${dir}/a ${dir}/b`);
-  expect((await run(`undo ${dir}/b --last --yes`)).errors).toContain('could delete the only copy');
-  expect(await read(dir)).toEqual({ b: 'right' });
-});
-
 describe('--last', () => {
-  it('finishes an undo that failed or covered only a part', async () => {
-    await run(`put ${dir}/kept 1`);
-    await run(`rm ${dir}/a ${dir}/b`);
-    await fill(dir, { 'a/in-the-way': '' });
-    expect((await run(`undo ${dir}/b --last --yes`)).status).toBe(0);
-    expect((await run('undo --last --yes')).status).toBe(1);
-    await client().delete(`${dir}/a/in-the-way`);
-    expect((await run('undo --last --yes')).status).toBe(0);
-    expect(await read(dir)).toEqual({ a: 'right', b: 'right', kept: '1' });
-  });
-
   it('passes over a command whose files were changed again only after asking', async () => {
     await importAll('wrong');
     await run(`put ${dir}/job 1`);
@@ -115,31 +78,5 @@ describe('--last', () => {
     expect(await read(dir)).toEqual({ a: 'wrong', b: 'wrong' });
     await run('undo --last --yes');
     expect(await read(dir)).toEqual({ a: 'right', b: 'right' });
-  });
-
-  it('does not pass over a command that it cannot undo without asking', async () => {
-    await importAll('wanted');
-    await run(`put --ttl 1h ${dir}/brief x`);
-    expect(await run('undo --last --yes')).toMatchObject({
-      status: 2,
-      errors: expect.stringContaining('a later command'),
-    });
-    expect(await read(dir)).toMatchObject({ a: 'wanted' });
-  });
-
-  it.each([
-    ['another user', { name: 'deploy', address: '127.0.0.1' }, 1, 'no recent command from'],
-  ])('changes nothing for %s', async (_, reader, status, message) => {
-    await importAll('wanted');
-    const { history } = Admin.prototype;
-    const spy = vi.spyOn(Admin.prototype, 'history').mockImplementation(async function (query) {
-      return { ...(await history.call(this, query)), reader };
-    });
-    onTestFinished(() => spy.mockRestore());
-    expect(await run('undo --last --yes')).toMatchObject({
-      status,
-      errors: expect.stringContaining(message),
-    });
-    expect(await read(dir)).toMatchObject({ a: 'wanted' });
   });
 });

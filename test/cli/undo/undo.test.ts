@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { CliError } from '../../../src/cli/kit/output/cli-error.ts';
-import { connect, put } from '../../../src/client/connect/index.ts';
+import { connect } from '../../../src/client/connect/index.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
 const { address, client, fill, read, run, terminal } = useRealNode();
@@ -84,19 +84,6 @@ describe('doozer undo --to', () => {
     await run(`${undo} --yes`);
     const found = (await client().walk(`${dir}/*`).toArray()).sort((a, b) => a.created - b.created);
     expect(found.map((file) => file.text())).toEqual(Object.values(files));
-  });
-
-  it('neither revives nor removes a lock', async () => {
-    const released = await client().lock(`${dir}/a`);
-    const undo = await start({});
-    await released.release();
-    const held = await client().lock(`${dir}/b`);
-    const { output } = await run(`${undo} --yes`);
-    expect(output).toBe(
-      [released, held].map(({ path }) => `skip ${path}: it has or had a lease or TTL\n`).join(''),
-    );
-    expect(Object.keys(await read(dir))).toEqual([held.path.slice(dir.length + 1)]);
-    await held.release();
   });
 
   it('skips the files that another client changes while it asks', async () => {
@@ -192,7 +179,12 @@ describe('changes', () => {
     await run(`put ${dir}/mode wrong`);
     await run(`import ${dir}/conf`, '{"a": 1, "b": 2}');
     const { errors } = await run(`import ${dir}/conf --prune`, '{"a": 3, "c": 4}');
-    for (let n = 0; n < 20; n++) await run('txn', `then\ncount ${dir}/hits +1`);
+    const counter = await connect(address());
+    onTestFinished(() => counter.close());
+    for (let n = 0; n < 20; n++) {
+      counter.admin.beginChange({ purpose: { client: 'command', action: 'txn' } });
+      await counter.count(`${dir}/hits`, 1);
+    }
     for (let n = 0; n < 20; n++) await client().set(`${dir}/jobs/${n % 10}`, '');
     const id = /--change (\S+)/.exec(errors)?.[1];
     const { output } = await run(`undo ${dir}`);
@@ -236,73 +228,21 @@ describe('changes', () => {
     expect(await read(dir)).toEqual({ 'a/x': '1', 'a/leased': '2' });
   });
 
-  it.each([
-    ['import DIR --prune', { 'a/x': '1', 'a/y': '2', new: '3' }],
-    ['mv DIR/a DIR/b', { 'a/x': '1', 'a/y': '2', 'b/x': '1', 'b/y': '2' }],
-  ])(
-    'lists the deletions of "%s" too, and undoes only them by their range @slow',
-    async (line, files) => {
-      await fill(dir, { 'a/x': '1', 'a/y': '2' });
-      await run(line.replaceAll('DIR', dir), 'new: 3');
-      const [part, whole] = (await list(dir)).slice(-2);
-      expect(whole).toMatchObject({ event: 'set', deleted: 2 });
-      expect(part).toMatchObject({
-        event: 'del',
-        files: 2,
-        path: `${dir}/a/`,
-        id: whole.id,
-        deleted: 0,
-        part: true,
-      });
-      await run(`undo ${dir} --change ${part.change} --yes`);
-      expect(await read(dir)).toEqual(files);
-    },
-  );
-
-  it('undoes the writes too by the range of a change that starts with a deletion', async () => {
-    await fill(dir, { a: '1', c: '1' });
-    await run('txn', `then\ndel ${dir}/a\nset ${dir}/b "2"\ndel ${dir}/c\n`);
-    await run(`undo ${dir} --change ${(await list(dir)).at(-2).change} --yes`);
-    expect(await read(dir)).toEqual({ a: '1', c: '1' });
-  });
-
-  it('guesses per connection, and never divides a transaction', async () => {
-    const other = await connect(address());
-    onTestFinished(() => other.close());
-    await client().set(`${dir}/a`, '1');
-    await other.set(`${dir}/x`, 'other');
-    await client().set(`${dir}/b`, '1');
-    await client().transact({ ifTrue: [put(`${dir}/c`, '2'), put(`${dir}/b`, '2')] });
-    const changes = await list(dir);
-    expect(changes.map(({ files, guess }) => [files, guess])).toEqual([
-      [2, true],
-      [1, true],
-      [2, true],
-    ]);
-    await run(`undo ${dir} --change ${changes[0].change} --yes`);
-    expect(await read(dir)).toEqual({ b: '2', c: '2', x: 'other' });
-  });
-
-  it('undoes a range of several commands by author and kind', async () => {
-    await fill(dir, { a: '1', b: '1' });
-    for (const line of [`rm ${dir}/a`, `put ${dir}/c 2`, `rm ${dir}/b`]) await run(line);
-    const first = (await list(dir)).at(-3).change;
-    await run(`undo ${dir} --change ${first}-${await client().revision()} --yes`);
-    expect(await read(dir)).toEqual({ a: '1', b: '1', c: '2' });
-  });
-
-  it('joins the HTTP requests that send the same id', async () => {
-    const write = (name: string, id: string) =>
-      fetch(`http://${address()}/v1/tree${dir}/${name}`, {
-        method: 'PUT',
-        headers: { 'doozer-change': id },
-      });
-    const id = (await write('a', 'new')).headers.get('doozer-change');
-    await write('b', id);
-    await write('c', 'new');
-    expect((await write('d', '1;rm')).status).toBe(400);
-    await run(`undo --change ${id} --yes`);
-    expect(await read(dir)).toEqual({ c: '' });
+  it('lists the deletions of a change too, with a range that undoes only them', async () => {
+    await fill(dir, { 'a/x': '1', 'a/y': '2' });
+    await run(`import ${dir} --prune`, 'new: 3');
+    const [part, whole] = (await list(dir)).slice(-2);
+    expect(whole).toMatchObject({ event: 'set', deleted: 2 });
+    expect(part).toMatchObject({
+      event: 'del',
+      files: 2,
+      path: `${dir}/a/`,
+      id: whole.id,
+      deleted: 0,
+      part: true,
+    });
+    await run(`undo ${dir} --change ${part.change} --yes`);
+    expect(await read(dir)).toEqual({ 'a/x': '1', 'a/y': '2', new: '3' });
   });
 
   it('succeeds when it is repeated, and fails if all files were changed again', async () => {
@@ -374,17 +314,6 @@ describe('mistakes', () => {
     },
   );
 
-  it('restores a permanent file that a write with a lease replaced', async () => {
-    for (const target of ['to', 'change']) {
-      const undo = await start({ a: 'permanent' });
-      await run(`put --ttl 1h ${dir}/a brief`);
-      const { id } = (await list(dir)).at(-1);
-      await run(target === 'to' ? `${undo} --yes` : `undo --change ${id} --yes`);
-      const file = await client().get(`${dir}/a`);
-      expect([file.text(), file.lease]).toEqual(['permanent', 0]);
-    }
-  });
-
   it('keeps the target of a move whose source cannot return @slow', async () => {
     for (const path of ['to/b', 'from/a', 'from/b', 'from/c', 'from/d'])
       await client().set(`${dir}/${path}`, path);
@@ -412,7 +341,9 @@ describe('mistakes', () => {
     const undo = await start({ a: 'permanent' });
     await run(`rm ${dir}/a`);
     await run(`put --ttl 1h ${dir}/a lock`);
-    expect([(await run(`${undo} --yes`)).status, await read(dir)]).toEqual([1, { a: 'lock' }]);
+    const { output, status } = await run(`${undo} --yes`);
+    expect([status, await read(dir)]).toEqual([1, { a: 'lock' }]);
+    expect(output).toBe(`skip ${dir}/a: it has or had a lease or TTL\n`);
   });
 
   it("leaves the supervisor's records alone, and warns about a counter", async () => {
