@@ -4,7 +4,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import ts from 'typescript';
+import * as ts from 'typescript-7/ast';
+import { API, ModuleKind, SymbolFlags } from 'typescript-7/sync';
 import { areas, modules } from '../lib/architecture.mjs';
 import { filesUnder, top } from '../lib/files.mjs';
 
@@ -249,25 +250,19 @@ function checkDocstrings() {
   );
   const files = [...entries, ...ports].filter((file) => existsSync(join(top, file)));
   if (files.length === 0) return;
-  const program = ts.createProgram({
-    rootNames: files.map((file) => join(top, file)),
-    options: {
-      module: ts.ModuleKind.NodeNext,
-      target: ts.ScriptTarget.ES2023,
-      allowImportingTsExtensions: true,
-      noEmit: true,
-      noLib: true,
-      types: [],
-    },
-  });
-  const checker = program.getTypeChecker();
+  using compiler = new API();
+  const program = compiler.createProgram(
+    files.map((file) => join(top, file)),
+    { module: ModuleKind.NodeNext, noLib: true, types: [] },
+  );
+  const { checker } = program.getProject();
   const documented = (symbol) => symbol.getDocumentationComment(checker).length > 0;
 
   for (const file of entries.filter((name) => files.includes(name))) {
     const source = program.getSourceFile(join(top, file));
     const module = checker.getSymbolAtLocation(source);
     for (const exported of module === undefined ? [] : checker.getExportsOfModule(module)) {
-      const isAlias = (exported.flags & ts.SymbolFlags.Alias) !== 0;
+      const isAlias = (exported.flags & SymbolFlags.Alias) !== 0;
       const symbol = isAlias ? checker.getAliasedSymbol(exported) : exported;
       if (!documented(symbol)) fault(file, `"${exported.name}" has no docstring`);
     }
