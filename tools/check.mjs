@@ -1,9 +1,9 @@
 // `npm run check`: runs the static checks in parallel, then the tests. It never modifies files, so a
 // reviewed diff stays as reviewed. `--no-tests` skips the tests, and names select single checks.
-import { ensureBuilt, ensureInstalled, runNode } from './lib/ensure.mjs';
+import { checkersOption, ensureBuilt, ensureInstalled, runNode } from './lib/ensure.mjs';
 import { runAll } from './lib/run-all.mjs';
 
-const tsc = 'node node_modules/typescript-7/bin/tsc';
+const tsc = `node node_modules/typescript-7/bin/tsc ${checkersOption.join(' ')}`;
 const script = (name) => [name, [`node tools/check/${name}.mjs`]];
 const commandsByCheck = new Map([
   ['types', [tsc, `${tsc} -p tsconfig.pure.json`, `${tsc} -p src/web`]],

@@ -2,11 +2,20 @@
 // fresh clone. Must not import any installed package.
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { top } from './files.mjs';
 import { createNpmEnv } from './npm-env.mjs';
 
 export const compiler = join(top, 'node_modules', 'typescript-7', 'bin', 'tsc');
+/**
+ * Limits the compiler's default of four checkers to half of the CPUs, because other jobs run beside
+ * it, and each checker computes the shared types again.
+ */
+export const checkersOption = [
+  '--checkers',
+  `${Math.min(4, Math.ceil(availableParallelism() / 2))}`,
+];
 /** npm writes the lock file and its own copy in node_modules within this time of each other. */
 const slackMs = 2_000;
 
