@@ -45,7 +45,9 @@ describe('the list', () => {
   it('marks every change that --to undid, and a guess', async () => {
     const revision = await client().set(`${dir}/a`, '0');
     for (const value of '12') await run(`put ${dir}/a ${value}`);
+    const last = await client().revision();
     await run(`undo ${dir} --to ${revision} -y`);
+    expect((await list()).at(-1).undoes).toBe(`${revision + 1}-${last}`);
     await run(`undo ${dir} --change ${revision} -y`);
     expect(await read(dir)).toEqual({});
     expect((await list()).map(({ undone }) => undone)).toEqual([

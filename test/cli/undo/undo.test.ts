@@ -86,6 +86,19 @@ describe('doozer undo --to', () => {
     expect(found.map((file) => file.text())).toEqual(Object.values(files));
   });
 
+  it('succeeds although it skips a lock', async () => {
+    const undo = await start({ a: '1' });
+    await fill(dir, { a: '2' });
+    const held = await client().lock(`${dir}/lock`);
+    onTestFinished(() => held.release());
+    expect(await run(`${undo} --yes`)).toMatchObject({
+      status: 0,
+      errors: expect.stringContaining(
+        `doozer: undone: 1 file changed; 1 file skipped: ${held.path}`,
+      ),
+    });
+  });
+
   it('skips the files that another client changes while it asks', async () => {
     const undo = await start({ a: '1', b: '1', c: '1', d: '1', e: '1' });
     await fill(dir, { a: '2', b: '2', c: '2', f: '2' });
