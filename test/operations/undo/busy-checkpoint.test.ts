@@ -9,10 +9,10 @@ beforeAll(() => {
 });
 afterAll(() => vi.restoreAllMocks());
 const site = useSite({ minVoters: 1, eventSeconds: 3600 });
+const toValue = (n: number) => String(n).padEnd(10_000);
 
 it('keeps the last value, also after a deletion', async () => {
   const name = 'job/checkpoints/1';
-  const toValue = (n: number) => String(n).padEnd(10_000);
   const to = await site.write({ 'job/.layout': '', [name]: 'first' });
   for (let n = 0; n < 35; n++) await site.write({ [name]: toValue(n) });
   const query = { glob: site.path(name), unit: 'revision', after: to, includesBodies: false };
@@ -21,5 +21,16 @@ it('keeps the last value, also after a deletion', async () => {
   expect((await site.undo({ to })).skipped).toEqual({ [name]: 'job' });
   await site.program.deleteTree(site.directory);
   expect((await site.undo({ to })).skipped).toEqual({});
+  expect((await site.read())[name]).toBe(toValue(34));
+});
+
+it('names the job if the history has only the deletion of its checkpoint', async () => {
+  const name = 'job/checkpoints/1';
+  const to = await site.write({ 'job/.layout': '' });
+  for (let n = 0; n < 35; n++) await site.write({ [name]: toValue(n) });
+  await site.change({ [name]: null });
+  for (let n = 0; n < 35; n++) await site.program.set('/elsewhere', toValue(n));
+  const { plan } = await site.undo({ to });
+  expect(plan.listKeptJobs()).toEqual([site.path('job')]);
   expect((await site.read())[name]).toBe(toValue(34));
 });
