@@ -44,7 +44,7 @@ it('says why a shard stands still, also after its workers have left', async () =
   await expect
     .poll(() => table('locks /hooks'))
     .toMatch(
-      /\nacme w1 failing \S+ - \d+ postgres:..app:\(hidden\)@db\\u000ais away\nglobex w1 running AGE AGE 0 -\n$/,
+      /\nacme w1 failing \S+ - \d+ postgres:..app:\(hidden\)@db is away\nglobex w1 running AGE AGE 0 -\n$/,
     );
   stop.abort();
   await sharing;
