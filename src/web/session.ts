@@ -67,14 +67,15 @@ export function canWriteBelow(extent: 'some' | 'all', directory: string): boolea
 export async function fetchTicket(signal: AbortSignal): Promise<string> {
   const secret = getSecret();
   const response = await send('/$ticket', { signal });
-  // The user signed in while this request was on its way.
+  const body = response.ok ? await response.json() : null;
+  // The user signed in or out while this request was on its way.
   if (secret !== getSecret()) return fetchTicket(signal);
   if (response.status === 401) {
     setSecret(null);
     session.needsSecret = response.headers.get('www-authenticate')?.startsWith('Bearer') === true;
   }
   if (!response.ok) throw new Error(`status ${response.status}`);
-  const { ticket, session: facts } = await response.json();
+  const { ticket, session: facts } = body;
   if (session.account === null) setVisitor(facts.identity);
   if (session.account === null && !isForeignEntry()) {
     claimEntry();

@@ -81,6 +81,26 @@ describe.runIf(hasBrowser)('the console', () => {
     await expect.poll(() => page.url()).toBe(`${site.at}/`);
   });
 
+  test('forgets the account although its first ticket arrives during the sign-out', async () => {
+    const page = await site.open('/private/');
+    await page.addInitScript(() => {
+      const { json } = Response.prototype;
+      Response.prototype.json = async function () {
+        const body = await json.call(this);
+        const findButton = () =>
+          [...document.querySelectorAll('button')].find((one) => one.textContent === 'Sign out');
+        while (!findButton()) await new Promise(requestAnimationFrame);
+        findButton().click();
+        return body;
+      };
+    });
+    await page.goto(`${site.at}/other/`, { waitUntil: 'commit' });
+    await page.waitForSelector('#secret');
+    await page.goBack();
+    await page.waitForSelector('#secret');
+    expect(page.url()).toBe(`${site.at}/`);
+  });
+
   test('empties a page that the browser restores after a sign-out', async () => {
     await site.client.set('/restored', 'a private value');
     const page = await site.open('/restored/');
