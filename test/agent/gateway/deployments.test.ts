@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { readDrainSigns } from '../../../src/agent/supervisor/sockets.ts';
-import { until } from '../../support/until.ts';
+import { eventually, until } from '../../support/until.ts';
 import { createDeployment, get, open, portOf, server, stopProcess } from './support/processes.ts';
 
 const library = new URL('../../../dist/lib/doozer-bundled.js', import.meta.url);
@@ -237,8 +237,10 @@ it.runIf(hasProc).concurrent('every 503 has a reason', async (context) => {
   await machine.doozer('services', '--weight', '0', 'web', 'a');
   expect((await run()).out).toContain('a has a weight of 0');
   const hosts = ['typo.example', 'typo.example', 'shop.example', 'invented.localhost'];
-  for (const result of await Promise.all(hosts.map((host) => get(http, '/', host))))
-    expect(result).toMatch(/^503/);
+  // The gateway learns of the route and the weight after the commands have returned.
+  await eventually(async () => {
+    for (const host of hosts) expect(await get(http, '/', host)).toMatch(/^503/);
+  });
   await until(
     () => log().includes('a has a weight of 0') && log().includes('no instance has the tag'),
   );

@@ -39,9 +39,13 @@ afterAll(() => testNodes.end());
 
 /** A client retries until its timeout, and then reports the last error. */
 const expectFailure = (options: Parameters<TestNodes['clientWith']>[0], reason: string | RegExp) =>
-  withEnoughTime(500, (openTimeoutMs) =>
-    expect(testNodes.clientWith({ ...options, openTimeoutMs })).rejects.toThrow(reason),
-  );
+  withEnoughTime(500, async (openTimeoutMs) => {
+    // A failed `rejects` would also fail whichever concurrent test vitest takes for the current one.
+    const error = await testNodes
+      .clientWith({ ...options, openTimeoutMs })
+      .catch((thrown) => thrown);
+    expect(error.message).toMatch(reason);
+  });
 
 describe('three nodes with mutual TLS', () => {
   it('serve writes, reads and watches through a doozers: URI', async () => {

@@ -114,7 +114,7 @@ it('reports a failure with the name, and forgets it with the file', async () => 
 
 it('says so if the glob matches only directories, or an empty name', async () => {
   world.cluster.set('/dirs/acme/config');
-  startWorker('a', { count: { each: '/dirs/*' } }).client.share('/other', count, untilStopped);
+  void startWorker('a', { count: { each: '/dirs/*' } }).client.share('/other', count, untilStopped);
   create(['']);
   await advance(500);
   expect(warnings.sort()).toEqual([
