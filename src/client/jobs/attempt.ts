@@ -197,7 +197,7 @@ export class Attempt {
     const { entry, lostInner } = this.#holder;
     const lost = [entry, lostInner].find((one) => one && QueueEntry.wasLost(one));
     if (lost === undefined || this.#runner.stopped.aborted) return { kind: 'stopped', loss: null };
-    const loss = { error: lost.lost.reason, isOutage: QueueEntry.hasLostLease(lost) };
+    const loss = { error: lost.lost.reason, isOutage: QueueEntry.hasLostLease(entry) };
     return { kind: 'stopped', loss };
   }
 

@@ -37,6 +37,7 @@ export class HeldLease implements Lease, RenewableLease {
   #goodUntilMs: number;
   #expiryTimer: Timer | null = null;
   #isObserved = false;
+  #hasExpired = false;
 
   constructor(deps: LeaseDeps, id: LeaseId, lengthMs: number, goodUntilMs: number) {
     this.#deps = deps;
@@ -59,6 +60,11 @@ export class HeldLease implements Lease, RenewableLease {
     if (!(lease instanceof Object && #lostSignal in lease)) return offAbort(lease.lost, listener);
     lease.#checkExpiry();
     lease.#lostSignal.removeListener(listener);
+  }
+
+  /** Returns true if the lease was lost although its holder has not ended it. */
+  static hasExpired(lease: Lease): boolean {
+    return lease.isLost && #hasExpired in lease && lease.#hasExpired;
   }
 
   get goodUntilMs(): number {
@@ -121,6 +127,7 @@ export class HeldLease implements Lease, RenewableLease {
 
   markLost(reason: string, hasExpired = false): void {
     if (this.#lostSignal.isAborted) return;
+    this.#hasExpired = hasExpired;
     this.#expiryTimer?.cancel();
     // The signal interrupts work that has already begun, so the effect of that work is unknown.
     this.#lostSignal.abort(

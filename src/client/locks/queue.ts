@@ -16,7 +16,7 @@ import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.
 
 /** A running function of the program, which may take further locks. */
 export type Caller = {
-  /** One of those locks, once its `lost` signal is aborted. */
+  /** One of those locks, once an outage, a stall or `close` has aborted its `lost` signal. */
   lostInner?: QueueEntry;
 };
 
@@ -280,6 +280,7 @@ export class QueueEntry implements Lock {
   static askToStop(entry: QueueEntry): void {
     if (entry.#isReleased || entry.#lostSignal.isAborted) return;
     const text = `The lock or leadership "${entry.path}" must be given up: the client is closing`;
+    entry.#interruptCallers();
     entry.#abortLost(text);
   }
 
@@ -486,8 +487,11 @@ export class QueueEntry implements Lock {
 
   readonly #onLeaseLost = (): void => this.#markLost('its lease is lost');
 
-  #abortLost(text: string, cause?: unknown): void {
+  #interruptCallers(): void {
     for (const caller of this.#callers) caller.lostInner = this;
+  }
+
+  #abortLost(text: string, cause?: unknown): void {
     // The signal interrupts work that has already begun, so the effect of that work is unknown.
     this.#lostSignal.abort(
       () => new ClusterError('ERR_LOCK_LOST', text, { cause, effect: 'unknown' }),
@@ -500,6 +504,8 @@ export class QueueEntry implements Lock {
     if (this.#isReleased || this.#isGone) return;
     this.#isGone = true;
     this.#hasLostLease = hasLostLease;
+    // A program may also end a lock on purpose, through its lease or its file.
+    if (this.#ownsLease && HeldLease.hasExpired(this.lease)) this.#interruptCallers();
     this.#abortLost(`The lock or leadership "${this.path}" is lost: ${reason}`, cause);
     this.#watchStartTimer?.cancel();
     this.#ownFileWatchController.abort();

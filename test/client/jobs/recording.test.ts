@@ -132,6 +132,20 @@ describe.each(Object.entries(calls))('%s', (name, call) => {
     expect([runs.length, isDone(), warnings]).toEqual([2, true, []]);
   });
 
+  it.each([
+    ['its lease', async (client) => (await client.lock('/l')).lease.release()],
+    ['a revocation', async (client) => client.revoke((await client.lock('/l')).lease)],
+    ['its file', async (client) => client.delete((await client.lock('/l')).path)],
+    [
+      'a lease that runs out',
+      async (client) => client.lock('/l', { lease: await client.grant(1000, { keep: false }) }),
+    ],
+  ])('records a function that ends a lock of its own through %s', async (_, lockAndEnd) => {
+    start('a', (_, client) => lockAndEnd(client).then(() => sleep(3000)));
+    await advance(8000);
+    expect([runs, isDone(), warnings]).toEqual([['a'], true, []]);
+  });
+
   it('says so if another process has repeated a run that finished without its lock', async () => {
     await startTwo(() => sleep(5000));
     stops.loss();
