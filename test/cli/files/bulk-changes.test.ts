@@ -237,7 +237,7 @@ describe('the undo command', () => {
     ['rm -r /kill/a', step + 1, {}],
     ['del --recursive --yes /kill/a', step + 1, {}],
     ['del --prefix /kill/a', batch + 1, {}],
-    ['kv delete -recurse kill/a/', batch + 1, {}],
+    ['kv delete -recurse --yes kill/a/', batch + 1, {}],
     ['import /kill/a --prune', batch + 1, {}],
     ['import /kill/a --prune', batch + 1, { added: '', ...changed }],
     ['import /kill/a', batch + 1, changed],
