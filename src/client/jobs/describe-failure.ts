@@ -7,7 +7,7 @@ const separator = '; caused by ';
 
 /**
  * Returns the text that a job reports and stores for a thrown value: its message, the innermost message, and
- * the innermost code. Whoever may read the job sees it.
+ * the innermost code. Any client that may read the job can read the text.
  */
 export function describeFailure(error: unknown): string {
   const { code, messages, name } = readChain(error);
@@ -55,6 +55,11 @@ const isScalar = (value: unknown): boolean =>
 function readMessage(link: unknown): string {
   if (typeof link !== 'object' || link === null) return errorMessage(link);
   if ('message' in link && typeof link.message === 'string') return link.message;
+  // A buffer has a property for each of its bytes.
+  if (ArrayBuffer.isView(link)) return '';
   const scalars = Object.entries(link).filter(([, value]) => isScalar(value));
-  return scalars.map(([key, value]) => `${key}=${value}`).join(' ');
+  // Without the quotes, only the first word of a password would be masked.
+  const format = (value: unknown): string =>
+    typeof value === 'string' ? JSON.stringify(value) : String(value);
+  return scalars.map(([key, value]) => `${key}=${format(value)}`).join(' ');
 }
