@@ -35,7 +35,7 @@ async function bootstrapFromFirst(cluster: SimCluster): Promise<void> {
     const machine = cluster.addMachine();
     if (machine === null) break;
     cluster.startMachine(machine);
-    if (i < voters) await cluster.operatorClient.set(slotPath(`${i}`), '', -1);
+    if (i < voters) await cluster.operatorClient.set(slotPath(`${i}`), '');
   }
 }
 

@@ -10,7 +10,7 @@ export async function writeUntilAcknowledged(
 ): Promise<void> {
   for (let n = 0; !done(); n++) {
     try {
-      await client.set('/alive', utf8(`alive ${n}`), -1, { timeoutMs: 1500 });
+      await client.set('/alive', utf8(`alive ${n}`), { timeoutMs: 1500 });
       return;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;

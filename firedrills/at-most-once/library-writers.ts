@@ -58,7 +58,7 @@ async function write(
   const options =
     random.below(4) === 0 ? { signal: AbortSignal.timeout(timeoutMs) } : { timeoutMs };
   try {
-    if (random.below(2) === 0) await client.set(path, value, {}, options);
+    if (random.below(2) === 0) await client.set(path, value, options);
     else await client.transact({ ifTrue: [put(path, value)] }, options);
     return { outcome: 'acknowledged', error: '' };
   } catch (error) {

@@ -176,7 +176,7 @@ class Round {
       expect(ids.size === 1, `one cluster id, not ${[...ids].join()}`);
       for (const [i, client] of clients.entries()) {
         const path = `/from/${i}`;
-        const revision = await client.set(path, this.#name, -1);
+        const revision = await client.set(path, this.#name);
         for (const other of clients) {
           expect(
             (await other.get(path))?.revision === revision,
@@ -257,7 +257,7 @@ async function connectWhenJoined(address: string): Promise<Client> {
 
 async function ensureSlot(client: Client, path: string): Promise<void> {
   await until(`the slot ${path}`, withinMs, async () => {
-    if ((await client.get(path)) === null) await client.set(path, '', 0);
+    if ((await client.get(path)) === null) await client.set(path, '', { ifAbsent: true });
     return true;
   });
 }

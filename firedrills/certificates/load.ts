@@ -67,7 +67,7 @@ export class TlsLoad {
     let n = 0;
     await this.#repeat(path, async () => {
       const body = String(++n);
-      await client.set(path, body, -1);
+      await client.set(path, body);
       this.requests++;
       const file = await client.get(path);
       if (Buffer.from(file?.body ?? []).toString() !== body)
@@ -81,7 +81,7 @@ export class TlsLoad {
       const client = await this.#connect();
       this.connections++;
       try {
-        await client.set(path, 'x', -1);
+        await client.set(path, 'x');
       } finally {
         await client.close();
       }

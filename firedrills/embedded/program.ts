@@ -50,7 +50,7 @@ async function work(name: string): Promise<void> {
   for (let i = 0; !isOver; i++) {
     const fromMs = nowMs();
     try {
-      if (i % 2 === 0) await client.set(`/drill/${name}`, String(i), -1);
+      if (i % 2 === 0) await client.set(`/drill/${name}`, String(i));
       else await client.get(`/drill/${name}`);
       done++;
     } catch (error) {

@@ -169,7 +169,7 @@ class SoleVoter {
   deleteAndVerify(): Promise<void> {
     return this.#withClient(async (client) => {
       for (const path of [...this.#files.keys()].slice(0, deletesPerStep)) {
-        await client.delete(path, -1);
+        await client.delete(path);
         this.#files.delete(path);
       }
       let count = 0;
@@ -196,7 +196,7 @@ class SoleVoter {
 
   async #write(client: Client, bytes: number): Promise<void> {
     const [path, body] = [`/files/${randomBytes(8).toString('hex')}`, randomBytes(bytes)];
-    await client.set(path, body, -1);
+    await client.set(path, body);
     this.#files.set(path, body);
   }
 

@@ -89,7 +89,7 @@ async function write(client: Client, writer: Writer, stop: AbortSignal): Promise
   try {
     while (!stop.aborted) {
       const n = ++writer.sent;
-      await client.set(writer.path, createValue(n, writer.bytes), -1, { signal: stop });
+      await client.set(writer.path, createValue(n, writer.bytes), { signal: stop });
       writer.acknowledged = n;
     }
   } catch (error) {

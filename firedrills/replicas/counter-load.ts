@@ -68,7 +68,7 @@ export class CounterLoad {
       if (error.effect !== 'none') this.#unknown++;
     }
     const body = 'x'.repeat(random.below(500));
-    await client.set(`/files/${random.below(files)}`, body, -1).catch(() => {});
+    await client.set(`/files/${random.below(files)}`, body).catch(() => {});
     await new Promise((resolve) => setTimeout(resolve, random.below(thinkMs)));
   }
 }

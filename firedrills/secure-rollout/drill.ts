@@ -115,7 +115,7 @@ async function startWriters(uri: string, reporter: Reporter): Promise<() => Prom
     let count = 0;
     for (; !isStopping; await pause(5))
       await client
-        .set(`/load/${index}`, String(++count), -1)
+        .set(`/load/${index}`, String(++count))
         .catch((error: unknown) => failures.push(errorMessage(error)));
     const stored = (await client.get(`/load/${index}`))?.text();
     if (stored !== String(count)) failures.push(`wrote ${count}, but read ${stored}`);

@@ -8,7 +8,7 @@ let next = Number(from);
 async function write(): Promise<void> {
   for (;;) {
     const n = next++;
-    await client.set(`/load/${n}`, String(n), -1);
+    await client.set(`/load/${n}`, String(n));
     process.stdout.write(`${n}\n`);
   }
 }

@@ -219,7 +219,7 @@ export class Campaign {
         const body = `lib-end.${n}`;
         const query = { kind: 'set', path, body, guard: -1 } as const;
         const told = await this.recorder.record('lib-end', query, async () => {
-          return { kind: 'wrote', revision: await client.set(path, body, -1) };
+          return { kind: 'wrote', revision: await client.set(path, body) };
         });
         if (told.kind === 'wrote') last = told.revision ?? 0;
         else if (n >= 10) throw new Error('the final write never succeeded');
@@ -256,7 +256,8 @@ export class Campaign {
     for (let nodeIndex = 1; nodeIndex < voters; nodeIndex++) this.start(nodeIndex, 0);
     const client = await connect({ addresses: [this.cluster.address(0)] });
     try {
-      for (let slot = 1; slot < voters; slot++) await client.set(`/ctl/cal/${slot}`, '', 0);
+      for (let slot = 1; slot < voters; slot++)
+        await client.set(`/ctl/cal/${slot}`, '', { ifAbsent: true });
       await until('all slots to be filled', 30_000, async () => {
         const { membership } = await client.admin.members();
         return membership.voters.length === voters && membership.outgoing === null ? true : null;

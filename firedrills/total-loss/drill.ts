@@ -108,7 +108,7 @@ async function fill(cluster: DrillCluster, files: number): Promise<number> {
   const body = 'x'.repeat(100);
   for (let at = 0; at < files; at += fillConcurrency) {
     const batch = Array.from({ length: Math.min(fillConcurrency, files - at) }, (_, i) => at + i);
-    await Promise.all(batch.map((n) => client.set(`/fill/${n % 100}/${n}`, body, -1)));
+    await Promise.all(batch.map((n) => client.set(`/fill/${n % 100}/${n}`, body)));
   }
   await client.close();
   return Math.round(nowMs() - startMs);
@@ -137,7 +137,7 @@ async function underLoad(
     while (!isOver) {
       for (const due = ((nowMs() - startMs) / 1000) * writesPerSecond; sent < due; sent++) {
         const path = `/load/${run}/${sent}`;
-        client.set(path, 'x', -1).then(
+        client.set(path, 'x').then(
           () => acknowledged.set(path, nowMs()),
           () => {},
         );
@@ -180,7 +180,7 @@ async function loseLeaderAfterFirstWrite(
 ): Promise<void> {
   const write = (path: string) =>
     until(`a write to ${path}`, timeoutMs, () =>
-      cluster.withClient(nodeIndexes, (client) => client.set(path, 'x', -1)),
+      cluster.withClient(nodeIndexes, (client) => client.set(path, 'x')),
     );
   await write('/first');
   const leader = must(nodes[await cluster.leader(nodeIndexes)], 'the leader is one of the nodes');

@@ -97,7 +97,11 @@ async function write(client: Client, prefix: string, load: Load): Promise<void> 
   for (let n = 0; !load.isStopped; n++) {
     const [path, value, startMs] = [`${prefix}/${n}`, `${n}`, nowMs()];
     try {
-      load.acknowledged.push({ path, value, rev: await client.set(path, value, 0) });
+      load.acknowledged.push({
+        path,
+        value,
+        rev: await client.set(path, value, { ifAbsent: true }),
+      });
     } catch {
       load.failures++;
     }
@@ -152,7 +156,7 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   const writers = clients.map((client, i) => write(client, `/written/${i}`, load));
   try {
     await replaceAll(group, reporter);
-    for (const client of clients) await client.set('/last', 'x', -1);
+    for (const client of clients) await client.set('/last', 'x');
   } finally {
     load.isStopped = true;
     await Promise.all(writers);

@@ -104,7 +104,7 @@ async function startProgram(released: string, addresses: readonly string[]) {
   const run = async (): Promise<number> => {
     let count = 0;
     for (; !stopping.signal.aborted; count += 2) {
-      const revision = await client.set('/program', String(count), -1);
+      const revision = await client.set('/program', String(count));
       const file = await client.get('/program');
       expect(file?.revision === revision, `the file has revision ${revision}`);
     }

@@ -27,7 +27,7 @@ export async function runKvTasks(client: EtcdClient, tasks: Iterable<Task>): Pro
     // A native response has no etcd revision, so the outcome stays unknown to the etcd checkers.
     const put = { ...source.drawPut(), lease: 0n };
     client.recordRequest(put);
-    await native.set(etcdKeyToPath(put.key), put.value, -1).catch((error: unknown) => {
+    await native.set(etcdKeyToPath(put.key), put.value).catch((error: unknown) => {
       if (!(error instanceof ClusterError)) throw error;
     });
   }

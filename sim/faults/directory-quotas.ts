@@ -40,12 +40,10 @@ export function changeDirectoryQuota(cluster: SimCluster, { choice }: PlanStep):
   cluster.coverageCounts[
     existing.some((one) => one.path === path) ? 'quotasChanged' : 'quotasSet'
   ]++;
-  cluster.tryOperatorAction((client) =>
-    client.set(toQuotaFile(path), formatQuotaLimits(limits), -1),
-  );
+  cluster.tryOperatorAction((client) => client.set(toQuotaFile(path), formatQuotaLimits(limits)));
 }
 
 export function removeDirectoryQuota(cluster: SimCluster, path: Path): void {
   cluster.coverageCounts.quotasRemoved++;
-  cluster.tryOperatorAction((client) => client.delete(toQuotaFile(path), -1));
+  cluster.tryOperatorAction((client) => client.delete(toQuotaFile(path)));
 }

@@ -60,7 +60,7 @@ const slotWrite =
   (cluster, _, step) => {
     cluster.hasOperatorShrunkCluster = true;
     const slot = slotPath(`${step.choice % 6}`);
-    cluster.tryOperatorAction((client) => client.set(slot, bodyOf(cluster, step), -1));
+    cluster.tryOperatorAction((client) => client.set(slot, bodyOf(cluster, step)));
   };
 
 /** Creates a step in which an operator requests a membership change. */
@@ -258,12 +258,14 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     if (choice % 3 === 0) killSoon(cluster, machine, (choice >> 4) % 60);
   },
   addSlot: (cluster, _, { choice }) =>
-    cluster.tryOperatorAction((client) => client.set(slotPath(`${choice % 6}`), '', 0)),
+    cluster.tryOperatorAction((client) =>
+      client.set(slotPath(`${choice % 6}`), '', { ifAbsent: true }),
+    ),
   emptySlot: slotWrite(() => ''),
   nameSlot: slotWrite(pickNodeId),
   deleteSlot: (cluster, _, { choice }) => {
     cluster.hasOperatorShrunkCluster = true;
-    cluster.tryOperatorAction((client) => client.delete(slotPath(`${choice % 6}`), -1));
+    cluster.tryOperatorAction((client) => client.delete(slotPath(`${choice % 6}`)));
   },
   scribble: (cluster, _, step) => {
     const { atMs, choice } = step;
@@ -272,7 +274,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     const paths = controlPaths(pickNodeId(cluster, step));
     const path = paths[choice % paths.length] as string;
     cluster.tryOperatorAction((client) =>
-      choice % 5 === 0 ? client.delete(path, -1) : client.set(path, `scribble ${atMs}`, -1),
+      choice % 5 === 0 ? client.delete(path) : client.set(path, `scribble ${atMs}`),
     );
   },
   promote: membershipStep((id) => ({ kind: 'promote', id })),

@@ -227,7 +227,7 @@ export class TotalLoss {
     this.#cluster.clientProcesses.add(process);
     const acknowledged = this.#acknowledgedWrites;
     const next = (n: number): void => {
-      client.set('/alive', utf8(`steady ${n}`), -1).then(
+      client.set('/alive', utf8(`steady ${n}`)).then(
         (revision) => acknowledged.push({ revision, atMs: world.nowMs }),
         () => {},
       );

@@ -138,7 +138,7 @@ export class Site {
   write(): Promise<boolean> {
     const path = `${writtenDirectory}/${this.name}${this.#clientCount}`;
     this.requestedAtMsByPath.set(path, this.#deps.world.nowMs);
-    return this.#withClient((client) => client.set(path, 'x', -1));
+    return this.#withClient((client) => client.set(path, 'x'));
   }
 
   hasWritten(path: string): boolean {

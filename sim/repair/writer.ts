@@ -27,7 +27,7 @@ export class Writer {
       client ??= this.#fleet.createClient([leader]);
       const [path, startMs] = [`/written/${n}`, world.nowMs];
       try {
-        await client.set(path, 'x', -1, { timeoutMs: 1000 });
+        await client.set(path, 'x', { timeoutMs: 1000 });
         this.#acknowledgedPaths.push(path);
         this.lastSuccessStartedAtMs = startMs;
       } catch (error) {

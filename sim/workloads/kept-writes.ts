@@ -12,7 +12,7 @@ export async function writeKeptFiles(cluster: SimCluster): Promise<void> {
   for (let n = 0; !cluster.haveFaultsStopped; n++) {
     const path = `${keptDirectory}/${n}`;
     try {
-      await client.set(path, '', -1, { timeoutMs: 1500 });
+      await client.set(path, '', { timeoutMs: 1500 });
       cluster.keptWritesChecker.onAcknowledged(path);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;

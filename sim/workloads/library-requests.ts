@@ -8,6 +8,7 @@ import type {
   FileContent,
   Lease,
 } from '../../src/client/index.ts';
+import { count, del, put, sendAlone } from '../../src/client/index.ts';
 import type { Operation } from '../../src/core/tree/index.ts';
 import type {
   ClientEvent,
@@ -51,14 +52,20 @@ export async function performRequest(
   switch (asked.kind) {
     case 'set': {
       const { path, body, guard } = asked;
-      const revision = await client.set(path, body, guard, {
-        signal,
-        ...getLeaseOption(context, asked),
-      });
-      return { kind: 'wrote', revision };
+      const lease = getLeaseOption(context, asked);
+      if (guard === -1 || guard === 0) {
+        const options = { signal, ifAbsent: guard === 0, ...lease };
+        return { kind: 'wrote', revision: await client.set(path, body, options) };
+      }
+      const operation = put(path, body, { unchangedSince: guard, ...lease });
+      return { kind: 'wrote', revision: (await sendAlone(client, operation, { signal })).revision };
     }
-    case 'delete':
-      return { kind: 'wrote', revision: await client.delete(asked.path, asked.guard, { signal }) };
+    case 'delete': {
+      const { path, guard } = asked;
+      if (guard === -1) return { kind: 'wrote', revision: await client.delete(path, { signal }) };
+      const operation = del(path, { unchangedSince: guard });
+      return { kind: 'wrote', revision: (await sendAlone(client, operation, { signal })).revision };
+    }
     case 'nop':
       return { kind: 'wrote', revision: await client.nop({ signal }) };
     case 'create': {
@@ -70,7 +77,10 @@ export async function performRequest(
     }
     case 'count': {
       const { path, delta, guard } = asked;
-      return { kind: 'counted', ...(await client.count(path, delta, { guard, signal })) };
+      const { revision, value } = await (guard === -1
+        ? client.count(path, delta, { signal })
+        : sendAlone(client, count(path, delta, { unchangedSince: guard }), { signal }));
+      return { kind: 'counted', value, revision };
     }
     case 'deleteTree':
       throw new TypeError('the library cannot send a single step of deleteTree');

@@ -41,7 +41,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   keep: ['keepalive', 'autokeepalive', 'autorenew'],
   ifAbsent: ['ifnotexists', 'ifmissing', 'nx'],
   ifRevision: ['rev', 'revision', 'ifrev', 'ifmatch', 'cas', 'expectedrevision', 'prevrevision'],
-  guard: ['rev', 'revision', 'cas', 'expectedrevision', 'prevrevision'],
+  unchangedSince: ['rev', 'revision', 'cas', 'expectedrevision', 'prevrevision'],
   revision: ['rev', 'at', 'atrevision'],
   atLeast: ['minrevision'],
   local: ['stale', 'serializable'],

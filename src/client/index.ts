@@ -76,6 +76,7 @@ export {
   type FileContent,
   get,
   put,
+  sendAlone,
   streamChanges,
   TreeDeletion,
   type TreeDeletionDeps,

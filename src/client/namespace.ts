@@ -57,6 +57,7 @@ import {
   type Compare,
   cancellableIterator,
   captureTransaction,
+  checkSoleOptions,
   countInWindow,
   countWithTtl,
   createFencedSend,
@@ -70,18 +71,20 @@ import {
   type FollowedFiles,
   followFiles,
   type Guarded,
-  hasLockGuard,
+  hasGuard,
   type Lease,
   type LeaseOptions,
   type Operation,
   type PathPrefix,
   parseCountOptions,
-  parseSetArguments,
+  parseSetOptions,
+  parseUnchangedSince,
   parseWindowOptions,
-  parseWriteArguments,
+  parseWriteOptions,
   put,
   type Releasable,
   registerChangesSource,
+  registerRoute,
   rootDeletionError,
   type SetOptions,
   type Transaction,
@@ -189,6 +192,7 @@ export class Namespace {
       watch: (glob, options, scopeId) =>
         this.#watches.startGrouped(`Cannot watch ${glob}`, glob, options, { scopeId }),
     });
+    registerRoute(this, { prefix, requests });
     bindMethods(this);
   }
 
@@ -216,7 +220,7 @@ export class Namespace {
   }
 
   /** Returns this namespace with all its writes fenced by the lock's guard, and the other options. */
-  #fence<Options>(given: { readonly guard: object }): [Namespace, Options] {
+  #fence<Options>(given: { readonly guard: unknown }): [Namespace, Options] {
     const { guard, ...options } = given;
     const fence = this.#prefix.prependToCompare(toFence(guard));
     if (
@@ -286,42 +290,31 @@ export class Namespace {
 
   /**
    * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
-   * on disk. The write is unconditional unless you pass `ifAbsent`, `ifRevision` or a guard. With a
+   * on disk. The write is unconditional unless you pass `ifAbsent` or `ifRevision`. With a
    * `lease`, the file is deleted when the lease ends, and with a `ttl` after that time. A write
    * with neither makes the file permanent.
    *
    * Like every write, it accepts the `guard` of a lock, and then fails with ERR_LOCK_LOST unless that
    * lock is still held.
    *
-   * A number as the third argument is a guard: the write succeeds only if the file's revision is at
-   * most that number. Use 0 to require that the file does not exist, or -1 to write
-   * unconditionally.
-   *
    * @throws ERR_REV_MISMATCH, ERR_BAD_PATH, ERR_IS_DIRECTORY, ERR_NOT_DIRECTORY, ERR_TOO_LARGE,
    * ERR_NO_LEASE. After ERR_OUTCOME_UNKNOWN or ERR_SESSION_LOST, read the file before retrying.
    */
-  set(
-    path: string,
-    body: Uint8Array | string,
-    terms?: Guarded<SetOptions> | number,
-    options?: LeaseOptions,
-  ): Promise<number>;
+  set(path: string, body: Uint8Array | string, options?: Guarded<SetOptions>): Promise<number>;
   async set(
     path: string,
     body: Uint8Array | string,
-    terms?: Guarded<SetOptions> | number,
-    more?: LeaseOptions,
+    given: Guarded<SetOptions> = {},
+    surplus?: unknown,
   ): Promise<number> {
-    if (hasLockGuard(terms)) {
-      const [fenced, rest] = this.#fence<SetOptions>(terms);
-      return fenced.set(path, body, rest, more);
+    checkSoleOptions('set', given, surplus);
+    if (hasGuard(given)) {
+      const [fenced, rest] = this.#fence<SetOptions>(given);
+      return fenced.set(path, body, rest);
     }
     const action = `Cannot set ${checkString(path, 'path')}`;
     const bytes = copyBody(body);
-    const { guard, ifRevision, options, ttlMs } = parseSetArguments([
-      terms as SetOptions,
-      more as LeaseOptions,
-    ]);
+    const { ifRevision, options, rev, ttlMs } = parseSetOptions(given);
     if (ifRevision !== null) {
       const { lease, ...bounds } = options;
       const life = { ...(lease !== undefined && { lease }), ...(ttlMs !== null && { ttlMs }) };
@@ -333,7 +326,7 @@ export class Namespace {
       kind: 'set',
       path: this.#prefix.prepend(path),
       body: bytes,
-      rev: guard,
+      rev,
       lease,
       ...(ttlMs !== null && { ttlMs }),
     } as const;
@@ -378,7 +371,7 @@ export class Namespace {
     updater: Updater,
     options: Guarded<LeaseOptions> = {},
   ): Promise<FileContent | null> {
-    if (hasLockGuard(options)) {
+    if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<LeaseOptions>(options);
       return fenced.update(path, updater, rest);
     }
@@ -390,33 +383,26 @@ export class Namespace {
 
   /**
    * Deletes the file at `path` and returns the revision of the deletion. The deletion is
-   * unconditional unless you pass `ifRevision` or a numeric guard, as for `set`. A missing file is
+   * unconditional unless you pass `ifRevision`. A missing file is
    * an error only with an `ifRevision` above 0.
    *
    * @throws The same errors as `set`.
    */
-  delete(
-    path: string,
-    terms?: Guarded<DeleteOptions> | number,
-    options?: CallOptions,
-  ): Promise<number>;
-  delete(path: string, guard: number, options?: CallOptions): Promise<number>;
+  delete(path: string, options?: Guarded<DeleteOptions>): Promise<number>;
   async delete(
     path: string,
-    terms?: Guarded<DeleteOptions> | number,
-    more?: CallOptions,
+    given: Guarded<DeleteOptions> = {},
+    surplus?: unknown,
   ): Promise<number> {
-    if (hasLockGuard(terms)) {
-      const [fenced, rest] = this.#fence<DeleteOptions>(terms);
-      return fenced.delete(path, rest, more);
+    checkSoleOptions('delete', given, surplus);
+    if (hasGuard(given)) {
+      const [fenced, rest] = this.#fence<DeleteOptions>(given);
+      return fenced.delete(path, rest);
     }
     const action = `Cannot delete ${checkString(path, 'path')}`;
-    const { guard, ifRevision, options } = parseWriteArguments([
-      terms as DeleteOptions,
-      more as CallOptions,
-    ]);
+    const { ifRevision, options, rev } = parseWriteOptions(given);
     if (ifRevision !== null) return writeIfRevision(this, action, ifRevision, del(path), options);
-    const request = { kind: 'delete', path: this.#prefix.prepend(path), rev: guard } as const;
+    const request = { kind: 'delete', path: this.#prefix.prepend(path), rev } as const;
     return (await this.#sendWrite(action, request, options)).revision;
   }
 
@@ -426,20 +412,23 @@ export class Namespace {
    * never deleted. `timeoutMs` applies to each request.
    *
    * @throws ERR_BAD_PATH if an empty variable may have produced the path: it ends in a slash, is `/` in
-   * a namespace whose prefix does, or is `/` without a revision as its `guard`. The errors of `walk` and
+   * a namespace whose prefix does, or is `/` without `unchangedSince`. The errors of `walk` and
    * `transact`, with an unknown effect if some files were deleted.
    */
   async deleteTree(path: string, options: Guarded<DeleteTreeOptions> = {}): Promise<number> {
-    if (hasLockGuard(options)) {
+    if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<DeleteTreeOptions>(options);
       return fenced.deleteTree(path, rest);
     }
     const captured = captureOptions(options, deleteTreeRules);
+    const unchangedSince = parseUnchangedSince(options);
     checkString(path, 'path');
     const absolute = this.#prefix.prependToDeletion(path);
-    if (path === '/' && captured.guard === undefined && !/.\/$/.test(absolute))
+    if (path === '/' && captured.unchangedSince === undefined && !/.\/$/.test(absolute))
       throw rootDeletionError(absolute);
-    return this.#requests.pendingWork.track(() => deleteTree(this.#components, absolute, captured));
+    return this.#requests.pendingWork.track(() =>
+      deleteTree(this.#components, absolute, { ...captured, unchangedSince }),
+    );
   }
 
   /**
@@ -453,7 +442,7 @@ export class Namespace {
     body: Uint8Array | string,
     options: Guarded<LeaseOptions & TtlOptions> = {},
   ): Promise<Created> {
-    if (hasLockGuard(options)) {
+    if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<LeaseOptions & TtlOptions>(options);
       return fenced.createNumbered(prefix, body, rest);
     }
@@ -484,14 +473,14 @@ export class Namespace {
    * or the sum is not a safe integer.
    */
   async count(path: string, delta: number, options: Guarded<CountOptions> = {}): Promise<Counted> {
-    if (hasLockGuard(options)) {
+    if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<CountOptions>(options);
       return fenced.count(path, delta, rest);
     }
-    const { guard, options: captured, ttlMs } = parseCountOptions(options);
+    const { options: captured, ttlMs } = parseCountOptions(options);
     const action = `Cannot count ${checkString(path, 'path')}`;
     checkInteger(delta, 'delta');
-    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: guard } as const;
+    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: -1 } as const;
     const { revision, value } = await (ttlMs === null
       ? this.#sendWrite(action, request, captured)
       : countWithTtl(this.#components, { action, request, ttlMs }, captured));
@@ -512,7 +501,7 @@ export class Namespace {
       readonly guard?: Compare;
     },
   ): Promise<CountedInWindow> {
-    if (hasLockGuard(options)) {
+    if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<WindowOptions>(options);
       return fenced.countInWindow(path, delta, rest);
     }
@@ -535,7 +524,7 @@ export class Namespace {
     const T extends readonly Operation[] = readonly [],
     const F extends readonly Operation[] = readonly [],
   >(transaction: Transaction<T, F>, options: Guarded<CallOptions> = {}): Promise<Decision<T, F>> {
-    if (hasLockGuard(options)) {
+    if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<CallOptions>(options);
       return fenced.transact(transaction, rest);
     }

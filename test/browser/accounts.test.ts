@@ -120,7 +120,7 @@ describe.runIf(hasBrowser)('the console', () => {
     'gives no draft to a new account of the same name (reload: %s)',
     async (isReloaded) => {
       const page = await startDraft('ann.one');
-      await site.client.delete('/ctl/access/ann', -1);
+      await site.client.delete('/ctl/access/ann');
       await page.waitForSelector('#secret');
       if (isReloaded) await page.reload();
       await allow('ann.two', '/team/**');

@@ -21,7 +21,7 @@ const secretData = /hunter2|aHVudGVyM|68 75 6e/;
 let page: Page;
 let requests: Awaited<ReturnType<typeof interceptRequests>>;
 
-const set = (path: string, body: string | Uint8Array) => site.client.set(path, body, -1);
+const set = (path: string, body: string | Uint8Array) => site.client.set(path, body);
 const waitFor = (selector: string) => page.locator(selector).first().waitFor();
 const excerpt = (path: string) => `.item[data-path="${path}"] .excerpt`;
 
@@ -299,10 +299,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await submitPath('/new/', 'already exists');
     await page.check('[name=merge]');
     await submitPath('/new/', '/new/9 already exists');
-    await site.client.delete('/new/9', -1);
+    await site.client.delete('/new/9');
     requests.once('transact', () => set('/new/9', 'in the way').then(() => 'forward'));
     await submitPath('/new/', 'Moved 42 of 50 files, and then stopped');
-    await site.client.delete('/new/9', -1);
+    await site.client.delete('/new/9');
     await submitPath('/new/');
     expect([await readAll('/old'), await readAll('/new')]).toEqual([{}, before]);
     await pressAt('/new', 'Undo change');

@@ -15,7 +15,7 @@ const chromium = new Chromium();
 const site = new TestConsole(chromium);
 const markup = '<img src=x onerror=alert(1)>';
 
-const set = (path: string, body: string | Uint8Array) => site.client.set(path, body, -1);
+const set = (path: string, body: string | Uint8Array) => site.client.set(path, body);
 const read = async (path: string) => {
   const file = await site.client.get(path);
   return file && Buffer.from(file.body);
@@ -182,7 +182,7 @@ describe.runIf(hasBrowser)('the console', () => {
 
   test('keeps line endings, the byte order mark and the lease', async () => {
     const lease = await site.client.grant(600_000);
-    await site.client.set('/bytes/crlf', '\ufeffa\r\nb\r\n', -1, { lease });
+    await site.client.set('/bytes/crlf', '\ufeffa\r\nb\r\n', { lease });
     await set('/bytes/mixed', 'a\r\nb\nc\rd\ne');
     const page = await open('/bytes/crlf/');
     await append(page, 'c\n');
@@ -628,7 +628,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await set('/ctl/access/app', account);
     await set('/team/theirs', 'x');
     await set('/team/own/a', 'x');
-    await site.client.set('/team/own/leased', 'x', -1, { lease: await site.client.grant(600_000) });
+    await site.client.set('/team/own/leased', 'x', { lease: await site.client.grant(600_000) });
     const page = await open('/team/own/a/', 'app.one');
     await append(page, 'y');
     await save(page, '/team/own/a');
@@ -647,7 +647,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await page.waitForSelector(theirs);
     await set('/ctl/access/app', accessFile({ read: ['/team/own/**'] }, 'app.one'));
     await page.waitForSelector(theirs, { state: 'detached' });
-    await site.client.delete('/ctl/access/app', -1);
+    await site.client.delete('/ctl/access/app');
     await page.waitForSelector('#secret:focus');
     await Promise.all([page.waitForEvent('load'), page.keyboard.type(`${secrets.rw}\n`)]);
     await visit(page, '/ctl/name');
@@ -681,7 +681,7 @@ describe.runIf(hasBrowser)('the console', () => {
     ])('does not show the next account %s', async (_, typed, isReloaded) => {
       const page = await openAsAnn();
       await append(page, typed);
-      await site.client.delete('/ctl/access/ann', -1);
+      await site.client.delete('/ctl/access/ann');
       await page.waitForSelector('#secret');
       if (isReloaded) await page.reload();
       await signIn(page, 'bob.one');
@@ -694,7 +694,7 @@ describe.runIf(hasBrowser)('the console', () => {
       const page = await openAsAnn();
       await press(page, 'Delete');
       await page.waitForSelector(`dialog:has-text("${salaries}")`);
-      await site.client.delete('/ctl/access/ann', -1);
+      await site.client.delete('/ctl/access/ann');
       await page.waitForSelector('dialog', { state: 'detached' });
       expect(await page.content()).not.toContain(salaries);
       await signIn(page, 'bob.one');

@@ -106,7 +106,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
 
   test('finds a lease by its file and revokes it, and reports a lost response as unknown', async () => {
     const lease = await site.client.grant(lengthMs);
-    await site.client.set('/jobs/worker-7', '', -1, { lease });
+    await site.client.set('/jobs/worker-7', '', { lease });
     const page = await site.open('/$leases');
     await page.locator('#search').pressSequentially('worker-7');
     await waitForRows(page, [String(lease.id)]);
@@ -138,7 +138,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('a limited secret sees neither clients nor the locks that it may not read', async () => {
-    await site.client.set('/ctl/access/app', accessFile({ read: ['/run/**'] }, 'app.one'), -1);
+    await site.client.set('/ctl/access/app', accessFile({ read: ['/run/**'] }, 'app.one'));
     const limited = await site.open('/$cluster', 'app.one');
     await limited.waitForSelector('.clients:has-text("Only the read-write secret")');
     await limited.click('nav >> text=Locks');

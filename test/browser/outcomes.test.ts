@@ -13,8 +13,7 @@ import { navigate, secrets, TestConsole } from './support/console.ts';
 const chromium = new Chromium();
 const site = new TestConsole(chromium);
 
-const set = (...paths: string[]) =>
-  Promise.all(paths.map((path) => site.client.set(path, '1', -1)));
+const set = (...paths: string[]) => Promise.all(paths.map((path) => site.client.set(path, '1')));
 const exist = (...paths: string[]) =>
   Promise.all(paths.map(async (path) => (await site.client.get(path)) !== null));
 const numbered = (directory: string, count: number) =>
@@ -83,7 +82,7 @@ describe.runIf(hasBrowser)('the console', () => {
   test('a rename fails if its files have gone, and names a collision before it moves any', async () => {
     await set('/left/a');
     let page = await startRename('/left', '/elsewhere');
-    await site.client.delete('/left/a', -1);
+    await site.client.delete('/left/a');
     await confirm(page, 'Rename');
     await waitForError(page, '/left was moved or deleted in the meantime');
 
@@ -114,7 +113,7 @@ describe.runIf(hasBrowser)('the console', () => {
   });
 
   test('a large undo asks only about the programs that follow its files', async () => {
-    await site.client.set('/unrelated.json', '{}', -1);
+    await site.client.set('/unrelated.json', '{}');
     const program = await site.node.connect('unrelated');
     onTestFinished(() => program.close());
     await program.config('/unrelated.json', z.object({}));
@@ -138,7 +137,7 @@ describe.runIf(hasBrowser)('the console', () => {
       ['c', 9002],
       ['d', 1],
     ] as const) {
-      await site.client.set(`/draft/${name}`, `${'x'.repeat(99)}\n`.repeat(lines), -1);
+      await site.client.set(`/draft/${name}`, `${'x'.repeat(99)}\n`.repeat(lines));
       await navigate(page, `/draft/${name}/`);
       await page.waitForSelector(`#selected:has(h2 a[href="/draft/${name}/"]) .body`);
       await press(page, 'Edit');
@@ -163,7 +162,7 @@ describe.runIf(hasBrowser)('the console', () => {
 
   test('does not tell an account that a hidden file has never changed', async () => {
     await set('/hidden');
-    await site.client.set('/ctl/access/app', accessFile({ read: ['/own/**'] }, 'app.one'), -1);
+    await site.client.set('/ctl/access/app', accessFile({ read: ['/own/**'] }, 'app.one'));
     const page = await site.open('/hidden/', 'app.one');
     await page.waitForSelector('.history .end:has-text("that you may read")');
     await page.waitForSelector('text=No file at this path, or none that you may read.');

@@ -134,7 +134,7 @@ const races: Record<string, (name: string) => Promise<Race>> = {
   },
   release: async (name) => {
     const lease = (await site.client.grant(600_000)).id;
-    await site.client.set(`/lock/${name}`, 'first', -1, { lease });
+    await site.client.set(`/lock/${name}`, 'first', { lease });
     return {
       urlPath: `/$locks?id=/lock/${name}`,
       paths: [`/lock/${name}`],
@@ -191,7 +191,7 @@ describe.runIf(hasBrowser)('while another client writes', () => {
       const { lease, paths, urlPath } = race;
       await navigate(page, urlPath);
       await page.waitForFunction((text) => document.title.includes(text), name);
-      delayer.choose(index, () => site.client.set(paths[0], 'theirs', -1, { lease }));
+      delayer.choose(index, () => site.client.set(paths[0], 'theirs', { lease }));
       await race.openDialog(page, delayer);
       await page.click('dialog .confirm');
       await page.waitForFunction(

@@ -12,7 +12,7 @@ const evil = '<img src=x onerror="globalThis.hit=1">';
 
 const register = (name: string, n: number, more: object = {}) => {
   const body = JSON.stringify({ address: `10.0.0.${n}:80`, static: true, ...more });
-  return site.client.set(`/service/${name}`, body, -1);
+  return site.client.set(`/service/${name}`, body);
 };
 const readWeight = async () => (await site.client.get('/service/api/a.weight'))?.text() ?? null;
 const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
@@ -25,7 +25,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await register('db/one', 9, { state: 'failing', reason: 'connection refused' });
     await register('web/a', 1, { version: '1.2', tags: ['blue'] });
     await register('web/b', 2, { state: 'failing', reason: evil, tags: [evil] });
-    await site.client.set('/route/shop.example', '{"/":"api","/old":"legacy"}', -1);
+    await site.client.set('/route/shop.example', '{"/":"api","/old":"legacy"}');
   });
 
   test('does not give the age of its last state to an instance that has gone', async () => {
@@ -99,7 +99,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
 
     // Another operator changes the weight while the dialog is open.
     await click(page, 'Drain a');
-    await site.client.set('/service/api/a.weight', '7', -1);
+    await site.client.set('/service/api/a.weight', '7');
     await click(page, 'Drain');
     await page.waitForSelector('dialog [role=alert]:has-text("Nothing was changed")');
     expect(await readWeight()).toBe('7');

@@ -327,7 +327,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     const node = await NodeProcess.create();
     onTestFinished(() => node.end());
     const before = await node.start();
-    for (const name of ['kept', 'deleted', 'changed']) await before.set(`/f/${name}`, 'x', -1);
+    for (const name of ['kept', 'deleted', 'changed']) await before.set(`/f/${name}`, 'x');
     const page = await chromium.page();
     await page.goto(`http://${node.webAddress}/f/`);
     await page.waitForSelector(item('/f/kept'));
@@ -341,8 +341,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
     // The page stays offline while the restarted node accepts writes, and then catches up.
     await page.context().setOffline(true);
     const client = await node.start();
-    await client.delete('/f/deleted', -1);
-    await client.set('/f/changed', 'y', -1);
+    await client.delete('/f/deleted');
+    await client.set('/f/changed', 'y');
     const changes = `body:has(${item('/f/changed')}.lit):has(${item('/f/deleted')}.gone)`;
     await Promise.all([
       page.waitForSelector('.banner.good:has-text("Reconnected.")'),

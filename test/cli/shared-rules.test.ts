@@ -169,14 +169,14 @@ describe('the holders of a lock', () => {
     const id = 2 ** 52;
     await putEtcdKey(`/own/${id.toString(16)}`, id, 'holds');
     const patterns = { read: ['/rw/writer/**', '/etcd/own/**'], write: [] };
-    await client.set('/ctl/access/app', accessFile(patterns, 'app.one'), -1);
+    await client.set('/ctl/access/app', accessFile(patterns, 'app.one'));
     expect(await listStates('/rw/writer', 'app.one')).toEqual([holds, waits, waits]);
     expect(await listStates('/etcd/own', 'app.one')).toEqual([holds]);
   });
 });
 
 test('the kind of a lease', async () => {
-  await client.set('/kinds/lease', '', -1, { lease });
+  await client.set('/kinds/lease', '', { lease });
   await send('PUT', `${node.address}/v1/tree/kinds/http?length=9m`, 'x');
   await putEtcdKey('/kinds', 99, '');
   const toKinds = (rows) => Object.fromEntries(rows.map(({ id, kind }) => [id, kind]));

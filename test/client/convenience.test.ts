@@ -22,7 +22,7 @@ describe('a write', () => {
     expect(await codeOf(client.set('/a', 'two', { ifRevision: 0 }))).toBe('ERR_REV_MISMATCH');
     const second = await client.set('/a', 'two', { ifRevision: first });
     expect(await codeOf(client.set('/a', 'three', { ifRevision: first }))).toBe('ERR_REV_MISMATCH');
-    // Unlike a guard, ifRevision requires an exact match.
+    // Unlike unchangedSince, ifRevision requires an exact match.
     const later = { ifRevision: second + 1 };
     expect(await codeOf(client.set('/a', 'three', later))).toBe('ERR_REV_MISMATCH');
     expect(await codeOf(client.delete('/a', { ifRevision: first }))).toBe('ERR_REV_MISMATCH');
@@ -37,9 +37,11 @@ describe('a write', () => {
     const world = new World();
     const client = world.client();
     const none = undefined as unknown as number;
-    await expect(client.set('/a', 'x', { guard: none })).rejects.toThrow(/guard must be a safe/);
+    await expect(client.set('/a', 'x', { guard: none })).rejects.toThrow(
+      /guard must be lock.guard/,
+    );
     await expect(client.set('/a', 'x', { ifRevision: none })).rejects.toThrow(/ifRevision must be/);
-    await expect(client.delete('/a', null as never)).rejects.toThrow(RangeError);
+    await expect(client.delete('/a', null as never)).rejects.toThrow(TypeError);
     const both = { ifAbsent: true, ifRevision: 7 };
     const newest = { ifRevision: 7 } as object;
     await expect(client.set('/a', 'x', both)).rejects.toThrow(/"ifAbsent", "ifRevision"/);

@@ -29,7 +29,7 @@ describe.each([
     expect(progress).toEqual([perStep, count]);
     expect(await client.deleteTree('/a')).toBe(0);
     expect(await client.deleteTree('/b')).toBe(1);
-    expect(await client.deleteTree('/', { guard: -1 })).toBe(2);
+    expect(await client.deleteTree('/', { unchangedSince: -1 })).toBe(2);
     expect(cluster.paths('/')).toEqual(['/ctl/name']);
     for (const path of ['/ctl', '/ctl/name', '/*', ''])
       await expect(client.deleteTree(path)).rejects.toMatchObject({ code: 'ERR_BAD_PATH' });
@@ -54,20 +54,20 @@ describe.each([
     expect(cluster.paths('/a')).toEqual([pathAt(count - 2)]);
   });
 
-  it('deletes nothing if any file is newer than the guard', async () => {
+  it('deletes nothing if any file is newer than unchangedSince', async () => {
     const { client, cluster } = start();
-    await expect(client.deleteTree('/a', { guard: count - 1 })).rejects.toMatchObject({
+    await expect(client.deleteTree('/a', { unchangedSince: count - 1 })).rejects.toMatchObject({
       code: 'ERR_REV_MISMATCH',
       effect: 'none',
       message: `"${pathAt(count - 1)}" was written after revision ${count - 1}`,
     });
     expect(cluster.paths('/a')).toHaveLength(count);
-    expect(await client.deleteTree('/a', { guard: count })).toBe(count);
+    expect(await client.deleteTree('/a', { unchangedSince: count })).toBe(count);
   });
 
-  it('reports a conflict that arises during a guarded deletion', async () => {
+  it('reports a conflict that arises during a conditional deletion', async () => {
     const { client, cluster } = start();
-    const options = { guard: count, onProgress: () => cluster.set(pathAt(count - 2)) };
+    const options = { unchangedSince: count, onProgress: () => cluster.set(pathAt(count - 2)) };
     await expect(client.deleteTree('/a', options)).rejects.toMatchObject({
       code: 'ERR_REV_MISMATCH',
       effect: 'unknown',

@@ -146,8 +146,12 @@ describe('a client whose node is lost', () => {
   it('reports an unknown outcome and does not retry a sessionless write without a response', async () => {
     const { client, here, there, world } = await opened(2, { sessionLengthMs: null });
     here.mute = ({ kind }) => kind === 'set' || kind === 'delete' || kind === 'nop';
-    // A guard does not help: a retry would fail because the first attempt succeeded.
-    const writes = [client.set('/a', 'x', -1), client.set('/b', 'x', 0), client.delete('/c', 7)];
+    // A condition does not help: a retry would fail because the first attempt succeeded.
+    const writes = [
+      client.set('/a', 'x'),
+      client.set('/b', 'x', { ifAbsent: true }),
+      client.delete('/c'),
+    ];
     const codes = [...writes, client.nop()].map(codeOf);
     await settle();
     here.die();
@@ -161,7 +165,7 @@ describe('a client whose node is lost', () => {
     const { client, here, world } = await opened(2);
     here.die();
     await settle();
-    expect(await world.outcomeAfter(500, client.set('/a', 'x', 0))).toBe(1);
+    expect(await world.outcomeAfter(500, client.set('/a', 'x', { ifAbsent: true }))).toBe(1);
   });
 
   it('detects a suspended node within two seconds when a request is in flight', async () => {
@@ -223,7 +227,7 @@ describe('a client whose node is lost', () => {
     async (code) => {
       const { client, here, there, world } = await opened(2);
       here.refuse = ({ kind }) => (kind === 'set' ? code : null);
-      expect(await world.outcomeAfter(1000, client.set('/a', 'x', 0))).toBe(1);
+      expect(await world.outcomeAfter(1000, client.set('/a', 'x', { ifAbsent: true }))).toBe(1);
       expect(there.count('set')).toBe(1);
     },
   );
@@ -337,7 +341,7 @@ describe('a client whose node is lost', () => {
     const { client, here, world } = await opened(2);
     here.refuse = ({ kind }) => (kind === 'nop' ? 'ERR_STOPPED' : null);
     here.mute = ({ kind }) => kind === 'set';
-    const write = outcomeOf(client.set('/a', 'x', 0));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true }));
     await settle();
     expect(await world.outcomeAfter(500, client.nop())).toBe(2);
     // The write is still pending, because the node may yet respond.
@@ -352,7 +356,10 @@ describe('a client whose node is lost', () => {
     // The node had stopped accepting requests when these arrived.
     here.mute = () => true;
     here.refuse = () => 'ERR_STOPPED';
-    const pending = [outcomeOf(client.set('/a', 'x', 0)), outcomeOf(client.get('/b'))];
+    const pending = [
+      outcomeOf(client.set('/a', 'x', { ifAbsent: true })),
+      outcomeOf(client.get('/b')),
+    ];
     await settle();
     here.sendError({ tag: 0, code: 'ERR_STOPPED', detail: 'the node stops' });
     here.die();
@@ -506,7 +513,7 @@ describe('a client that reaches the wrong cluster', () => {
     world.cluster.epoch = 2;
     const known = { clusterId: clusterId(world.cluster.id), epoch: 3, epochId: '' };
     const client = world.client({ lineage: known });
-    expect(await codeOf(client.set('/a', '', -1))).toBe('ERR_WRONG_CLUSTER');
+    expect(await codeOf(client.set('/a', ''))).toBe('ERR_WRONG_CLUSTER');
     expect(world.cluster.events).toEqual([]);
   });
 

@@ -18,7 +18,7 @@ describe('a lease', () => {
     const { client, world } = begin(1);
     for (const lease of ['52', null, 0, -1, 1.5, {}] as unknown as number[]) {
       const message = `granted lease or a positive lease id, not ${JSON.stringify(lease)}`;
-      await expect(client.set('/a', 'x', -1, { lease })).rejects.toThrow(message);
+      await expect(client.set('/a', 'x', { lease })).rejects.toThrow(message);
       await expect(client.revoke(lease)).rejects.toThrow(message);
     }
     expect(world.of('set')).toEqual([]);
@@ -139,7 +139,7 @@ describe('a lease', () => {
     world.cluster.revokeAllLeases();
     await world.clock.advance(3000);
     expect(lease.isLost).toBe(true);
-    expect(await codeOf(client.set('/a', 'x', 0, { lease }))).toBe('ERR_NO_LEASE');
+    expect(await codeOf(client.set('/a', 'x', { ifAbsent: true, lease }))).toBe('ERR_NO_LEASE');
     expect(world.of('set')).toEqual([]);
   });
 
@@ -163,7 +163,7 @@ describe('a lease', () => {
   it('deletes its files on release, which is idempotent', async () => {
     const { client, world } = begin(2);
     const lease = await client.grant(9000);
-    await client.set('/a', 'x', 0, { lease });
+    await client.set('/a', 'x', { ifAbsent: true, lease });
     await client.createNumbered('/q-', 'x', { lease: lease.id });
     await lease.release();
     expect(lease.lost.reason).toMatchObject({ message: `Lease ${lease.id} is lost: released` });

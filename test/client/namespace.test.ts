@@ -23,7 +23,7 @@ test('prefixes the paths of reads and writes, and strips those of results', asyn
   expect(pathsOf(await app.walk('/**', { after: '/a/b' }).toArray())).toEqual(['/n']);
   expect((await app.wait('/**', 1)).path).toBe('/a/b');
   expect([...(await app.follow('/**').next()).value.keys()]).toEqual(['/a/b', '/n']);
-  expect(await app.deleteTree('/', { guard: -1 })).toBe(2);
+  expect(await app.deleteTree('/', { unchangedSince: -1 })).toBe(2);
   expect(world.cluster.paths('/apps')).toEqual(['/apps/shopping']);
 });
 

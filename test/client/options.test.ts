@@ -29,21 +29,33 @@ describe('a mistake in the options', () => {
     [(c) => c.transact(ifTrue[0]), 'Expected a transaction'],
     [(c) => c.set('/a', '', { revision: 1 }), 'did you mean "ifRevision"?'],
     [(c) => c.set('/a', '', { ifAbsent: 'yes' }), '"ifAbsent" must be true or false'],
-    [(c) => c.set('/a', '', -1, { ifAbsent: true }), 'the guard -1 is the condition'],
-    [(c) => c.delete('/a', -1, { ifRevision: 1 }), 'the guard -1 is the condition'],
-    [(c) => c.count('/a', 1, { gaurd: 0 }), 'use "guard"'],
-    [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use "guard"'],
+    [(c) => c.set('/a', '', 3600), /ttl.*ifRevision.*ifAbsent.*not the number 3600/],
+    [(c) => c.setJson('/a', 1, 3600), 'not the number 3600'],
+    [(c) => c.delete('/a', -1), '{ ifRevision: 7 }, not the number -1'],
+    [(c) => c.set('/a', '', {}, { ifAbsent: true }), 'in one object'],
+    [(c) => c.delete('/a', undefined, { ifRevision: 1 }), 'in one object'],
+    [(c) => c.set('/a', '', { guard: 5 }), 'must be lock.guard, not the number 5'],
+    [(c) => c.delete('/a', { guard: 5 }), 'not the number 5'],
+    [(c) => c.count('/a', 1, { guard: 5 }), 'not the number 5'],
+    [(c) => c.update('/a', () => '', { guard: 5 }), 'not the number 5'],
+    [(c) => c.deleteTree('/a', { guard: 5 }), '"unchangedSince"'],
+    [(c) => c.deleteTree('/a', { guard: undefined }), 'must be lock.guard'],
+    [(c) => c.deleteTree('/a', { unchangedSince: undefined }), 'must be a safe integer'],
+    [(c) => c.transact({ ifTrue }, { guard: 5 }), 'not the number 5'],
+    [() => put('/a', '', { guard: 5 }), 'or a revision as "unchangedSince"'],
+    [() => del('/a', { unchangedSince: undefined }), 'must be a safe integer'],
+    [(c) => c.count('/a', 1, { gaurd: 0 }), 'did you mean "guard"?'],
+    [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use a compare'],
     [
       (c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }),
       'token must be a safe integer, not the string "1"',
     ],
     [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
-    [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
-    [() => del('/a', { rev: 1 }), 'use "guard"'],
-    [() => count('/a', 1, { ifAbsent: true }), 'use "guard"'],
+    [() => put('/a', '', { ifAbsent: true, unchangedSince: 5 }), 'only one of'],
+    [() => del('/a', { rev: 1 }), 'did you mean "unchangedSince"?'],
+    [() => count('/a', 1, { ifAbsent: true }), 'use a compare'],
     [(c) => c.transact({ ifTrue, signal }), 'pass it in the second argument'],
     [(c) => c.transact({ ifTrue }, { ttl: 1 }), 'pass it to an operation'],
-    [(c) => c.set('/a', '', -1, { ttl: 5 }), 'pass the options in its place'],
     [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
     [(c) => c.createNumbered('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
     [(c) => c.createNumbered('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
@@ -108,7 +120,7 @@ describe('valid options', () => {
     await client.setJson('/b', 4, { ...bounds, ttl: '1m' });
     ifRevision = (await client.update('/a', () => '5', { ...bounds, lease })).revision;
     await client.delete('/a', { ...bounds, ifRevision });
-    await client.count('/n', 1, { ...bounds, ttl: '1m', guard: 0 });
+    await client.count('/n', 1, { ...bounds, ttl: '1m' });
     const held = { ...bounds, lengthMs: 5000, body: 'me' };
     for (const take of [client.lock, client.tryLock, client.readLock, client.writeLock])
       await (await take('/l', held)).release();

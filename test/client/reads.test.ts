@@ -6,7 +6,7 @@ describe('a read', () => {
   it('returns the file and the revision at which it was read', async () => {
     const { client } = begin(2);
     const lease = await client.grant(9000);
-    await client.set('/a', 'x', 0, { lease });
+    await client.set('/a', 'x', { ifAbsent: true, lease });
     await client.nop();
     const file = { body: Uint8Array.of(120), revision: 1, created: 1, lease: lease.id, by: null };
     expect(await client.read('/a')).toEqual({ file, at: 2, ageMs: null });
@@ -17,7 +17,7 @@ describe('a read', () => {
   it('with `local` asks for at least the highest revision that the client has seen when it is sent', async () => {
     const { client, world } = await opened(2);
     await client.get('/a', { local: true });
-    await client.set('/a', 'x', 0);
+    await client.set('/a', 'x', { ifAbsent: true });
     await client.get('/a', { local: true });
     await client.get('/a', { atLeast: 9 });
     for (const node of world.nodes) node.fate = ({ kind }) => (kind === 'get' ? 'mute' : 'answer');
@@ -79,7 +79,7 @@ describe('a watch from the current revision', () => {
     // A node may handle the requests of one message in any order.
     node.handledLast = 'rev';
     const watch = client.watch('/a');
-    const wrote = await client.set('/a', 'after', -1);
+    const wrote = await client.set('/a', 'after');
     expect((await watch.next()).value).toMatchObject({ revision: wrote });
   });
 
@@ -104,7 +104,7 @@ describe('a watch from the current revision', () => {
     const abort = new AbortController();
     world.fates('rev', 'mute');
     void client.watch('/a', { signal: abort.signal }).next();
-    const write = outcomeOf(client.set('/a', 'x', 0));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true }));
     await settle();
     expect(write.of()).toBe('pending');
     abort.abort();

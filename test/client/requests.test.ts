@@ -11,12 +11,12 @@ const all = async <T>(items: AsyncIterable<T>): Promise<T[]> => {
 describe('a client of one node', () => {
   it('writes, reads and deletes, and returns the revisions', async () => {
     const { client } = begin();
-    expect(await client.set('/a', 'one', 0)).toBe(1);
+    expect(await client.set('/a', 'one', { ifAbsent: true })).toBe(1);
     const bytes = Uint8Array.of(0, 255, 10);
-    expect(await client.set('/a', bytes, 1)).toBe(2);
+    expect(await client.set('/a', bytes, { ifRevision: 1 })).toBe(2);
     expect(await client.get('/a')).toMatchObject({ body: bytes, revision: 2 });
     expect(decodeUtf8((await client.get('/a', { revision: 1 }))?.body ?? utf8('none'))).toBe('one');
-    expect(await client.delete('/a', 2)).toBe(3);
+    expect(await client.delete('/a', { ifRevision: 2 })).toBe(3);
     expect(await client.get('/a')).toBe(null);
     expect(await client.nop()).toBe(4);
     expect(await client.revision()).toBe(4);
@@ -43,10 +43,10 @@ describe('a client of one node', () => {
 
   it('throws the error that the node returned', async () => {
     const { client } = begin();
-    await client.set('/a', '', 0);
-    expect(await codeOf(client.set('/a', '', 0))).toBe('ERR_REV_MISMATCH');
-    expect(await codeOf(client.set('/a/b', '', 0))).toBe('ERR_NOT_DIRECTORY');
-    expect(await codeOf(client.set('a b', '', 0))).toBe('ERR_BAD_PATH');
+    await client.set('/a', '', { ifAbsent: true });
+    expect(await codeOf(client.set('/a', '', { ifAbsent: true }))).toBe('ERR_REV_MISMATCH');
+    expect(await codeOf(client.set('/a/b', '', { ifAbsent: true }))).toBe('ERR_NOT_DIRECTORY');
+    expect(await codeOf(client.set('a b', '', { ifAbsent: true }))).toBe('ERR_BAD_PATH');
     expect(await codeOf(all(client.walk('[')))).toBe('ERR_BAD_GLOB');
     expect(await codeOf(all(client.list('/none')))).toBe('ERR_NO_ENTRY');
   });
@@ -126,12 +126,14 @@ describe('a client of one node', () => {
     expect(() => world.client({ addresses: [] })).toThrow(RangeError);
     expect(() => world.client({ requestTimeoutMs: 0 })).toThrow(RangeError);
     expect(() => world.client({ connectTimeoutMs: true as never })).toThrow(RangeError);
-    await expect(client.set('/a', '', 1.5)).rejects.toThrow(RangeError);
+    await expect(client.set('/a', '', { ifRevision: 1.5 })).rejects.toThrow(RangeError);
     await expect(client.get('/a', { revision: Number.NaN })).rejects.toThrow(RangeError);
     await expect(client.get(7 as never)).rejects.toThrow(TypeError);
-    await expect(client.set('/a', 7 as never, 0)).rejects.toThrow(TypeError);
+    await expect(client.set('/a', 7 as never, { ifAbsent: true })).rejects.toThrow(TypeError);
     expect(() => client.watch('/**', { from: 0.5 })).toThrow(RangeError);
-    expect(await codeOf(client.set('/a', new Uint8Array(5_000_000), 0))).toBe('ERR_TOO_LARGE');
+    expect(await codeOf(client.set('/a', new Uint8Array(5_000_000), { ifAbsent: true }))).toBe(
+      'ERR_TOO_LARGE',
+    );
     expect(() => world.client({ secret: 'a'.repeat(6000) })).not.toThrow();
     const long = `/${'a'.repeat(9_000_000)}`;
     for (const ask of [client.get(long), client.delete(long), client.wait(long, 1)]) {
@@ -146,8 +148,8 @@ describe('a client of one node', () => {
 
   it('never returns a revision lower than one that it has already seen', async () => {
     const { client, node } = begin();
-    expect(await client.set('/a', '', 0)).toBe(1);
-    expect(await client.set('/a', '', 1)).toBe(2);
+    expect(await client.set('/a', '', { ifAbsent: true })).toBe(1);
+    expect(await client.set('/a', '')).toBe(2);
     node.appliedThrough = 1;
     expect(await client.revision()).toBe(2);
     expect(client.floor).toBe(2);
@@ -159,7 +161,7 @@ describe('pending requests', () => {
     const { client, node, world } = await opened(1, { requestTimeoutMs: 400 });
     node.mute = ({ kind }) => kind === 'get' || kind === 'set';
     const read = outcomeOf(client.get('/a'));
-    const write = outcomeOf(client.set('/a', 'x', 0));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true }));
     await world.clock.advance(399);
     expect(read.of()).toBe('pending');
     await world.clock.advance(2);
@@ -209,11 +211,13 @@ describe('pending requests', () => {
     const [node] = world.nodes;
     node.mood = 'down';
     const client = world.client({ requestTimeoutMs: 3000 });
-    expect(await world.outcomeAfter(3001, client.set('/a', 'x', 0))).toMatchObject({
-      code: 'ERR_UNREACHABLE',
-      effect: 'none',
-      message: 'Cannot set "/a": Cannot reach n1:1: connection refused',
-    });
+    expect(await world.outcomeAfter(3001, client.set('/a', 'x', { ifAbsent: true }))).toMatchObject(
+      {
+        code: 'ERR_UNREACHABLE',
+        effect: 'none',
+        message: 'Cannot set "/a": Cannot reach n1:1: connection refused',
+      },
+    );
     // The client retried with increasing backoff.
     expect(world.dialled.length).toBeGreaterThan(4);
     expect(world.dialled.length).toBeLessThan(20);
@@ -224,7 +228,7 @@ describe('pending requests', () => {
     const [node] = world.nodes;
     node.mood = 'down';
     const client = world.client();
-    const write = outcomeOf(client.set('/a', 'x', 0));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true }));
     await world.clock.advance(2000);
     node.mood = 'up';
     await world.clock.advance(1000);
@@ -241,7 +245,7 @@ describe('pending requests', () => {
     let refusals = 3;
     node.refuse = ({ kind }) => (kind === 'set' && refusals-- > 0 ? refusal : null);
     const client = world.client();
-    expect(await world.outcomeAfter(3000, client.set('/a', 'x', 0))).toBe(1);
+    expect(await world.outcomeAfter(3000, client.set('/a', 'x', { ifAbsent: true }))).toBe(1);
     expect(node.count('set')).toBe(4);
   });
 
@@ -249,7 +253,7 @@ describe('pending requests', () => {
     const world = new World();
     const [node] = world.nodes;
     node.refuse = () => 'ERR_OVERLOADED';
-    const write = await world.outcomeAfter(6000, world.client().set('/a', 'x', 0));
+    const write = await world.outcomeAfter(6000, world.client().set('/a', 'x', { ifAbsent: true }));
     expect(write).toMatchObject({ code: 'ERR_OVERLOADED', effect: 'none' });
   });
 
@@ -259,7 +263,7 @@ describe('pending requests', () => {
     node.mute = ({ kind }) => kind === 'set';
     node.refuse = ({ kind }) => (kind === 'set' ? 'ERR_NO_LEADER' : null);
     const client = world.client();
-    const write = outcomeOf(client.set('/a', 'x', 0));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true }));
     await world.clock.advance(5000);
     const [request] = node.requests.filter(({ kind }) => kind === 'set') ?? [];
     node.sendError({ tag: request?.tag ?? -1, code: 'ERR_NO_LEADER', detail: 'no quorum' });
@@ -274,7 +278,7 @@ describe('pending requests', () => {
     node.refuse = ({ kind }) =>
       kind === 'set' ? { code: 'ERR_TIMEOUT', effect: 'unknown', detail: 'no quorum' } : null;
     const client = world.client({ sessionLengthMs: null });
-    expect(await codeOf(client.set('/a', 'x', 0))).toBe('ERR_OUTCOME_UNKNOWN');
+    expect(await codeOf(client.set('/a', 'x', { ifAbsent: true }))).toBe('ERR_OUTCOME_UNKNOWN');
     expect(node.count('set')).toBe(1);
   });
 

@@ -13,8 +13,12 @@ describe('a write in a session', () => {
     const { client, world } = await opened(2);
     await client.get('/a');
     expect(world.of('grant')).toEqual([]);
-    await Promise.all([client.set('/a', 'x', 0), client.nop(), client.count('/n', 2)]);
-    await client.delete('/a', -1);
+    await Promise.all([
+      client.set('/a', 'x', { ifAbsent: true }),
+      client.nop(),
+      client.count('/n', 2),
+    ]);
+    await client.delete('/a');
     expect(world.of('grant')).toMatchObject([{ lengthMs: 30_000, window: 256, session: 0 }]);
     const writes = [...world.of('set'), ...world.of('nop'), ...world.of('count')];
     expect(writes.map(({ seq }) => seq).sort()).toEqual([1, 2, 3]);
@@ -39,9 +43,9 @@ describe('a write in a session', () => {
 
   it('reports a rejection whose first response was lost', async () => {
     const { client, world } = begin(2);
-    await client.set('/a', 'x', 0);
+    await client.set('/a', 'x', { ifAbsent: true });
     world.fates('set', 'cutAfter');
-    const late = await world.outcomeAfter(1000, client.set('/a', 'y', 0));
+    const late = await world.outcomeAfter(1000, client.set('/a', 'y', { ifAbsent: true }));
     expect(late).toMatchObject({ code: 'ERR_REV_MISMATCH', effect: 'none' });
   });
 
@@ -49,7 +53,7 @@ describe('a write in a session', () => {
     const { client, world } = begin(2, { requestTimeoutMs: 1000 });
     await client.nop();
     world.fates('set', 'cutLater', ...Array<Fate>(40).fill('noLeader'));
-    const write = await world.outcomeAfter(1001, client.set('/a', 'x', 0));
+    const write = await world.outcomeAfter(1001, client.set('/a', 'x', { ifAbsent: true }));
     expect(write).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });
   });
 
@@ -57,7 +61,7 @@ describe('a write in a session', () => {
     const { client, world } = begin(2, { requestTimeoutMs: 1000 });
     await client.nop();
     world.fates('set', ...Array<Fate>(40).fill('noLeader'));
-    const write = await world.outcomeAfter(1001, client.set('/a', 'x', 0));
+    const write = await world.outcomeAfter(1001, client.set('/a', 'x', { ifAbsent: true }));
     expect(write).toMatchObject({ code: 'ERR_NO_LEADER', effect: 'none' });
   });
 
@@ -66,7 +70,7 @@ describe('a write in a session', () => {
     await client.nop();
     world.fates('set', 'muteLater');
     const abort = new AbortController();
-    const write = outcomeOf(client.set('/a', 'x', 0, { signal: abort.signal }));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true, signal: abort.signal }));
     await settle();
     abort.abort();
     await settle();
@@ -96,7 +100,9 @@ describe('a write in a session', () => {
     const world = new World(2);
     for (const node of world.nodes) node.mood = 'down';
     const abort = new AbortController();
-    const write = outcomeOf(world.client().set('/a', 'x', 0, { signal: abort.signal }));
+    const write = outcomeOf(
+      world.client().set('/a', 'x', { ifAbsent: true, signal: abort.signal }),
+    );
     await settle();
     abort.abort();
     await settle();
@@ -183,7 +189,7 @@ describe('a write in a session', () => {
     world.fates('grant', ...Array<Fate>(60).fill('noLeader'));
     const write = await world.outcomeAfter(
       1001,
-      world.client({ requestTimeoutMs: 1000 }).set('/a', 'x', 0),
+      world.client({ requestTimeoutMs: 1000 }).set('/a', 'x', { ifAbsent: true }),
     );
     expect(write).toMatchObject({ code: 'ERR_NO_LEADER', effect: 'none' });
   });
@@ -191,13 +197,15 @@ describe('a write in a session', () => {
   it('quickly tries another node if opening the session gets no response', async () => {
     const world = new World(2);
     world.fates('grant', 'mute');
-    expect(await world.outcomeAfter(2000, world.client().set('/a', 'x', 0))).toBe(1);
+    expect(await world.outcomeAfter(2000, world.client().set('/a', 'x', { ifAbsent: true }))).toBe(
+      1,
+    );
     expect(world.of('grant').length).toBe(2);
   });
 
   it('is sent without a number if sessions are disabled', async () => {
     const world = new World(2);
-    await world.client({ sessionLengthMs: null }).set('/a', 'z', -1);
+    await world.client({ sessionLengthMs: null }).set('/a', 'z');
     expect(world.of('set')).toMatchObject([{ session: 0, seq: 0 }]);
     expect(world.of('grant')).toEqual([]);
     expect(() => world.client({ sessionLengthMs: 10 })).toThrow(RangeError);
@@ -242,13 +250,13 @@ describe('a write in a session', () => {
       const { client, world } = begin(1);
       await client.nop();
       world.fates('set', 'cutLater');
-      const abandoned = outcomeOf(client.set('/a', 'earlier', -1));
+      const abandoned = outcomeOf(client.set('/a', 'earlier'));
       for (const node of world.nodes) node.mood = 'down';
       await world.clock.advance(45_000);
       expect(abandoned.of()).toMatchObject({ effect: 'unknown' });
       if (isEnded) world.cluster.revokeAllLeases();
       for (const node of world.nodes) node.mood = 'up';
-      expect(await world.outcomeAfter(100, client.set('/a', 'later', -1))).toBeTypeOf('number');
+      expect(await world.outcomeAfter(100, client.set('/a', 'later'))).toBeTypeOf('number');
       world.cluster.applyDeferred();
       expect(world.cluster.textAt('/a')).toBe('later');
       expect(world.of('grant')).toHaveLength(2);
@@ -263,12 +271,12 @@ describe('a write in a session', () => {
     const { client, world } = begin(1);
     await client.nop();
     world.fates('set', 'cutLater', 'cutLater');
-    const abandoned = outcomeOf(client.set('/a', 'earlier', -1));
-    const patient = outcomeOf(client.set('/b', 'patient', -1, { timeoutMs: 120_000 }));
+    const abandoned = outcomeOf(client.set('/a', 'earlier'));
+    const patient = outcomeOf(client.set('/b', 'patient', { timeoutMs: 120_000 }));
     for (const node of world.nodes) node.mood = 'down';
     await world.clock.advance(45_000);
     expect(abandoned.of()).toMatchObject({ effect: 'unknown' });
-    const later = outcomeOf(client.set('/a', 'later', -1));
+    const later = outcomeOf(client.set('/a', 'later'));
     for (const node of world.nodes) node.mood = 'up';
     await world.clock.advance(5000);
     world.cluster.applyDeferred();
@@ -296,7 +304,7 @@ describe('a write in a session', () => {
     const { client, world } = begin(2);
     await client.nop();
     world.fates('set', 'muteLater');
-    const write = outcomeOf(client.set('/a', 'x', 0));
+    const write = outcomeOf(client.set('/a', 'x', { ifAbsent: true }));
     await settle();
     await client.close();
     expect(write.of()).toMatchObject({ code: 'ERR_OUTCOME_UNKNOWN', effect: 'unknown' });

@@ -25,7 +25,7 @@ describe('a transaction', () => {
     const other = await client.transact({
       compares: [when.absent('/a')],
       ifTrue: [],
-      ifFalse: [del('/a', { guard: 1 })],
+      ifFalse: [del('/a', { unchangedSince: 1 })],
     });
     expect(other).toEqual({ succeeded: false, revision: 4, results: [{ revision: 4 }] });
     expect(client.floor).toBe(4);
@@ -34,7 +34,7 @@ describe('a transaction', () => {
   it('compares existence, revisions, bytes and leases', async () => {
     const { client } = begin(2);
     const lease = await client.grant(9000);
-    await client.set('/a', 'm', 0, { lease });
+    await client.set('/a', 'm', { ifAbsent: true, lease });
     const holds = async (...compares: Compare[]): Promise<boolean> =>
       (await client.transact({ compares })).succeeded;
     expect(await holds(when.exists('/a'), when.absent('/b'))).toBe(true);
@@ -47,7 +47,9 @@ describe('a transaction', () => {
 
   it('is rejected entirely if one of its writes is rejected', async () => {
     const { client, world } = begin(2);
-    const refused = client.transact({ ifTrue: [put('/a', 'x'), put('/b', 'x', { guard: -2 })] });
+    const refused = client.transact({
+      ifTrue: [put('/a', 'x'), put('/b', 'x', { unchangedSince: -2 })],
+    });
     expect(await codeOf(refused)).toBe('ERR_REV_MISMATCH');
     expect(world.cluster.textAt('/a')).toBe(null);
   });

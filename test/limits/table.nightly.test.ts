@@ -186,12 +186,10 @@ test('the operations of a transaction', { timeout }, async () => {
 test('the files of a lease', { timeout }, async () => {
   const max = limits.leaseFilesMax;
   const lease = await client.grant(3_600_000);
-  await Promise.all(
-    Array.from({ length: max }, (_, n) => client.set(`/d/${n}`, '', -1, { lease })),
-  );
+  await Promise.all(Array.from({ length: max }, (_, n) => client.set(`/d/${n}`, '', { lease })));
   expect(await expectOutput(`lease show ${lease.id}`)).toContain(`/d/${max - 1}`);
   expect(await countRows('lease', `${lease.id}`)).toBe(max);
-  await expectRejection(max, client.set('/d/more', '', -1, { lease }));
+  await expectRejection(max, client.set('/d/more', '', { lease }));
   await expectOutput(`lease revoke ${lease.id}`);
   expect(await client.stat('/d')).toBeNull();
 });

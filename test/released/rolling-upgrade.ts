@@ -29,7 +29,7 @@ async function startProgram(installed, addresses, secret) {
       written.push((await client.count('/upgrade/counter', 1)).value);
       await delay(20);
     }
-    await client.delete('/upgrade/counter', -1);
+    await client.delete('/upgrade/counter');
   };
   const watch = async () => {
     for await (const { kind, body } of client.watch('/upgrade/counter', { from })) {

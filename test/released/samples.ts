@@ -82,7 +82,7 @@ sample(
     expect((await client.get('/after/key-5')).text()).toBe('value 5');
     if (recordsWriters(sandbox)) await sandbox.expectFiles(client, 'lone');
     const revision = Number(sandbox.read('expected-lone.rev'));
-    expect(await client.set('/after/all', 'more', 0)).toBeGreaterThan(revision);
+    expect(await client.set('/after/all', 'more', { ifAbsent: true })).toBeGreaterThan(revision);
   },
 );
 

@@ -17,7 +17,7 @@ it('a cluster of the latest release is upgraded node by node without a failed re
   const client = await sandbox.client(addresses[0]);
   for (const i of [1, 2]) {
     upgrade.start(i, 'released', ` -a ${addresses[0]}`);
-    await client.set(`/ctl/cal/${i}`, '', 0);
+    await client.set(`/ctl/cal/${i}`, '', { ifAbsent: true });
   }
   await client.close();
   await upgrade.run();

@@ -65,7 +65,7 @@ export class ScriptedCluster extends Stage {
     const { cluster } = this;
     const machine = cluster.addMachine();
     if (machine === null) throw new Error('the cluster already has the maximum number of machines');
-    await this.done(this.client.set(slotPath(`${cluster.machines.length - 1}`), '', -1));
+    await this.done(this.client.set(slotPath(`${cluster.machines.length - 1}`), ''));
     cluster.startMachine(machine);
     await this.until(() => this.votes(machine.name) && this.haveCaughtUp());
     return machine.name;
@@ -134,7 +134,7 @@ export class ScriptedCluster extends Stage {
   /** Writes `/PREFIX/0`, `/PREFIX/1` and so on, and waits for the acknowledgements. */
   async write(prefix: string, count = 1): Promise<void> {
     const writes = Array.from({ length: count }, (_, i) =>
-      this.client.set(`/${prefix}/${i}`, prefix, -1),
+      this.client.set(`/${prefix}/${i}`, prefix),
     );
     await this.done(Promise.all(writes));
   }

@@ -26,7 +26,7 @@ test('damages a machine only if intact voters remain a majority, counting dead m
     machine.loseDataDirectory();
     return 'everything';
   });
-  await script.done(script.client.set(slotPath('3'), '', -1));
+  await script.done(script.client.set(slotPath('3'), ''));
   script.start('C');
   await script.until(() => script.votes('C') && script.haveCaughtUp());
   expect(tryCorrupt(script)).toBe(false);

@@ -31,7 +31,7 @@ async function settle(script, names) {
 async function compact(script, prefix) {
   await script.write(prefix);
   for (let i = 0; i < 40; i++)
-    await script.done(script.client.set(`/${prefix}/filler`, new Uint8Array(8000), -1));
+    await script.done(script.client.set(`/${prefix}/filler`, new Uint8Array(8000)));
   await script.pass(2000);
 }
 

@@ -59,7 +59,7 @@ test.for(['terminate', 'kill', 'cutPower'] as const)(
     const script = await ScriptedCluster.of(3);
     await script.write('config');
     const revision = script.machine('A').node?.view().revision ?? 0;
-    await script.done(script.client.set('/config/0', 'new', -1));
+    await script.done(script.client.set('/config/0', 'new'));
     await script.until(() => script.haveCaughtUp());
     // The next heartbeat syncs the record of the commit.
     await script.pass(how === 'cutPower' ? 3000 : 10);
@@ -97,7 +97,7 @@ test('an unconfirmed revocation fails the reads of the leased files', async () =
   const script = await ScriptedCluster.of(3);
   await script.write('a');
   const lease = await script.done(script.client.grant(60_000));
-  await script.done(script.client.set('/leased', '', -1, { lease }));
+  await script.done(script.client.set('/leased', '', { lease }));
   const { get } = await restartWithUnconfirmed(script, { kind: 'revoke', lease: lease.id });
   expect(await get('/a/0')).toBe('a');
   await expect(get('/leased')).rejects.toMatchObject(unavailable);

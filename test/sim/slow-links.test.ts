@@ -37,9 +37,8 @@ test.each([
   const term = getTerm(script);
   script.stop('C');
   // Overwrites make a snapshot cheaper than the log.
-  for (let i = 0; i < (smallLogs ? 8 : 1); i++)
-    await script.done(script.client.set('/a', large, -1));
-  await script.done(script.client.set('/b', large, -1));
+  for (let i = 0; i < (smallLogs ? 8 : 1); i++) await script.done(script.client.set('/a', large));
+  await script.done(script.client.set('/b', large));
   await script.write('after', 3);
   await script.pass(2000);
   throttle(script, 'C');
@@ -80,7 +79,7 @@ test('closes a link that stalls or trickles in the middle of a message', async (
 test('a client writes and reads a large value over a slow link', async () => {
   const script = await ScriptedCluster.of(1);
   script.cluster.net.throttle(clientsAddress, rate);
-  await script.done(script.client.set('/a', large, -1));
+  await script.done(script.client.set('/a', large));
   expect((await script.done(script.client.get('/a')))?.body.length).toBe(size);
   expect(
     script.cluster.net.getRoute(clientsAddress, script.machine('A').address).sentBytes,
@@ -89,7 +88,7 @@ test('a client writes and reads a large value over a slow link', async () => {
 
 test('the timeout that a caller gives for one request is a fixed deadline', async () => {
   const script = await ScriptedCluster.of(1);
-  await script.done(script.client.set('/a', large, -1));
+  await script.done(script.client.set('/a', large));
   script.cluster.net.throttle(clientsAddress, rate);
   const startMs = script.world.nowMs;
   const response = script.done(script.client.get('/a', { timeoutMs: 2000 }));
@@ -100,7 +99,7 @@ test('the timeout that a caller gives for one request is a fixed deadline', asyn
 test('the log feed delivers a large entry over a slow link', async () => {
   const script = await ScriptedCluster.of(1);
   const { lineage, raft } = script.machine('A').node.status();
-  await script.done(script.client.set('/a', large, -1));
+  await script.done(script.client.set('/a', large));
   script.cluster.net.throttle(clientsAddress, rate);
   const after = { epochId: lineage.epochId, ...raft.lastPosition };
   let entries = [];

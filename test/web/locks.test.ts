@@ -45,7 +45,7 @@ test('recognises each kind of lock, and ignores files that only resemble one', a
   await client.createNumbered('/data/read/', '', { lease });
   await call('PUT', `${node.address}/v1/tree/lock/curl?length=10m`, '', 'me');
   await client.createNumbered('/jobs/', 'no lease');
-  await client.set('/other/0000000000000001', 'not its revision', -1, { lease });
+  await client.set('/other/0000000000000001', 'not its revision', { lease });
   const etcd = (route: string, body: object) =>
     call('POST', `${node.etcdAddress}/v3/${route}`, '', JSON.stringify(body));
   // The key with the higher name is older, so it holds the lock.
@@ -78,10 +78,10 @@ test('a limited client sees and revokes only its own leases', async () => {
     secrets: { rw: operator, ro: '' },
   });
   const patterns = { read: ['/route/*', '/service/db/a'], write: ['/app/**'] };
-  await client.set('/ctl/access/app', accessFile(patterns, 'app.one'), -1);
+  await client.set('/ctl/access/app', accessFile(patterns, 'app.one'));
   const own = await (await connect('app.one')).grant(lengthMs);
-  await client.set('/app/file', '', -1, { lease: own });
-  await client.set('/private', '', -1, { lease: own });
+  await client.set('/app/file', '', { lease: own });
+  await client.set('/private', '', { lease: own });
   const other = await client.lock('/app/lock', { lengthMs });
   const asApp = async (query: object) => (await read(query, 'app.one')).page?.rows;
   expect(await asApp({ name: 'leases', status: 'lease' })).toMatchObject([
@@ -92,8 +92,8 @@ test('a limited client sees and revokes only its own leases', async () => {
   expect(await asApp({ name: 'lease', subject: String(other.lease.id) })).toEqual([]);
   expect(await asApp({ name: 'locks' })).toMatchObject([{ holder: { lease: null } }]);
   // Without permission to read a whole service, it is neither healthy nor missing.
-  await client.set('/service/db/a', '{"address":"10.0.0.1:80","static":true}', -1);
-  await client.set('/route/shop', '{"/":"web"}', -1);
+  await client.set('/service/db/a', '{"address":"10.0.0.1:80","static":true}');
+  await client.set('/route/shop', '{"/":"web"}');
   for (const name of ['services', 'routes'])
     expect(await asApp({ name })).toMatchObject([{ status: 'unknown' }]);
 

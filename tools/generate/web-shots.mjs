@@ -35,7 +35,7 @@ try {
     await start(listen, web);
   // Connect to the first node, so that it has request latencies to show.
   const client = await connectTo(nodes[0].address);
-  for (const slot of [1, 2]) await client.set(`/ctl/cal/${slot}`, '', 0);
+  for (const slot of [1, 2]) await client.set(`/ctl/cal/${slot}`, '', { ifAbsent: true });
   await writeSampleTree(client);
   const load = startLoad(client);
   await captureTree(client);
@@ -87,7 +87,7 @@ async function writeSampleTree(client) {
     '/svc/queue/0': '10.0.2.1:5672',
   };
   for (let i = 1; i <= 6; i++) files[`/svc/web/${i}`] = `10.0.0.${i}:80`;
-  for (const [path, body] of Object.entries(files)) await client.set(path, body, -1);
+  for (const [path, body] of Object.entries(files)) await client.set(path, body);
 }
 
 /** Writes at a varying rate until `stop` is called. */
@@ -98,7 +98,7 @@ function startLoad(client) {
     for (let n = 0; !stopped; n++) {
       const seconds = (performance.now() - beganMs) / 1000;
       const perSecond = 30 + 25 * Math.sin(seconds / 9) + (seconds % 40 < 6 ? 90 : 0);
-      await client.set('/lock/deploy', `build-${n}`, -1).catch(() => pause(100));
+      await client.set('/lock/deploy', `build-${n}`).catch(() => pause(100));
       await pause(1000 / perSecond);
     }
   })();
@@ -131,9 +131,9 @@ async function captureTree(client) {
     ['dark', { colorScheme: 'dark' }],
     ['narrow', { viewport: narrow }],
   ]) {
-    await client.set('/svc/web/4', '10.0.0.4:80', -1);
+    await client.set('/svc/web/4', '10.0.0.4:80');
     // The page is frozen before it has fetched a new preview.
-    await client.set('/svc/web/2', '10.0.0.12:80', -1);
+    await client.set('/svc/web/2', '10.0.0.12:80');
     const page = await open(nodes[0], '/config/web/limits/', options);
     await page.click('[data-path="/svc"]');
     await page.click('[data-path="/svc/web"]');
@@ -142,10 +142,7 @@ async function captureTree(client) {
     await page.waitForSelector('.body');
     await pause(settledMs);
     await page.evaluate(freezeWhenHighlighted);
-    await Promise.all([
-      client.delete('/svc/web/4', -1),
-      client.set('/svc/web/2', '10.0.0.12:80', -1),
-    ]);
+    await Promise.all([client.delete('/svc/web/4'), client.set('/svc/web/2', '10.0.0.12:80')]);
     await page.waitForSelector('#app[data-frozen]');
     await screenshot(page, name);
     await page.context().close();
@@ -183,7 +180,7 @@ async function captureServices(client) {
     'web/green-1': instance('10.0.0.3:8080', { version: '1.3', tags: ['green'] }),
     'web/green-1.weight': '0',
   };
-  for (const [name, body] of Object.entries(files)) await client.set(`/service/${name}`, body, -1);
+  for (const [name, body] of Object.entries(files)) await client.set(`/service/${name}`, body);
   await captureTable('/$services/', 'services');
   await captureTable('/$services/web/', 'instances');
 }
@@ -213,7 +210,7 @@ async function captureTable(path, name) {
 async function captureEditing(client) {
   const path = '/config/mail/smtp';
   const settings = (port) => JSON.stringify({ host: 'mail.example.org', port }, null, 2);
-  await client.set(path, settings(25), -1);
+  await client.set(path, settings(25));
   const page = await open(nodes[0], `${path}/`);
   const click = (name) => page.getByRole('button', { name, exact: true }).click();
   await click('Edit');
@@ -231,8 +228,7 @@ async function captureEditing(client) {
 
 async function captureKubernetes(client) {
   for (const [key, versions] of Object.entries(objects))
-    for (const value of versions)
-      await client.set(`/etcd${key}=`, Buffer.from(value, 'base64'), -1);
+    for (const value of versions) await client.set(`/etcd${key}=`, Buffer.from(value, 'base64'));
   const url = '/etcd/registry/secrets/shop/db=/?filter=/shop/';
   const page = await open(nodes[0], url, { viewport: { width: 1400, height: 700 } });
   await page.waitForSelector('.body.object');

@@ -39,6 +39,6 @@ function listMethodNames(prototype: object): PropertyKey[] {
   return [...own, ...listMethodNames(Object.getPrototypeOf(prototype))];
 }
 
-/** `paths.map(client.delete)` also passes an index and the array, which are neither a guard nor options. */
+/** `paths.map(client.delete)` also passes an index and the array, which are not options. */
 export const isArrayCallback = (args: readonly unknown[]): boolean =>
   typeof args[1] === 'number' && Array.isArray(args[2]) && args[2][args[1]] === args[0];

@@ -21,7 +21,6 @@ export type {
 } from './call-options.ts';
 export {
   adviseCompare,
-  adviseGuard,
   applyConfigRules,
   asksForTtl,
   callRules,
@@ -41,7 +40,6 @@ export {
   entriesRules,
   grantRules,
   instanceRules,
-  isCondition,
   keysRules,
   leadRules,
   leaseRules,

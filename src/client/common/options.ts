@@ -107,9 +107,9 @@ const callOptionNames = ['signal', 'timeoutMs'] as const;
 const freshness = ['revision', 'local', 'atLeast'] as const;
 
 /** Returns true if the option name asks for a conditional write. */
-export const isCondition = (name: string): boolean =>
+const isCondition = (name: string): boolean =>
   /^(if[A-Z_]|compares?$)/.test(name) ||
-  intendedOption(name, ['ifAbsent', 'ifRevision', 'guard']) !== null;
+  intendedOption(name, ['ifAbsent', 'ifRevision', 'unchangedSince', 'guard']) !== null;
 
 /** Returns true if the option name asks for a time to live. */
 export const asksForTtl = (name: string): boolean =>
@@ -121,9 +121,9 @@ const compareAdvice = 'a compare in a transaction, such as when.changed() or whe
 export const adviseCompare = (name: string): string | undefined =>
   isCondition(name) ? `use ${compareAdvice}` : undefined;
 
-/** Returns advice for an unsupported condition on a call that accepts `guard`. */
-export const adviseGuard = (name: string): string | undefined =>
-  isCondition(name) ? `use "guard", or ${compareAdvice}` : undefined;
+/** Returns advice for an unsupported condition on a call that accepts only a lock's `guard`. */
+const adviseGuard = (name: string): string | undefined =>
+  intendedOption(name, ['guard']) === null ? adviseCompare(name) : undefined;
 
 export const callRules = { names: callOptionNames } as const satisfies OptionRules;
 
@@ -203,7 +203,7 @@ export const scheduleRules = {
 } as const satisfies OptionRules;
 
 export const deleteTreeRules = {
-  names: ['guard', 'onProgress', ...callOptionNames],
+  names: ['unchangedSince', 'guard', 'onProgress', ...callOptionNames],
 } as const satisfies OptionRules;
 
 export const drainRules = {

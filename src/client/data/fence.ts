@@ -9,7 +9,7 @@ import type { Branches, Compare } from './transaction.ts';
 /** The options of a write that may be fenced. */
 export type Guarded<Options> =
   | Options
-  | (Omit<Options, 'guard'> & {
+  | (Options & {
       /** The `guard` of a lock or leadership. The write fails with ERR_LOCK_LOST unless that is still held. */
       readonly guard: Compare;
     });
@@ -23,17 +23,24 @@ export const fencePartCount = 2;
 type Send = Requests['send'];
 type Decided = Extract<NativeReply, { readonly kind: 'decided' }>;
 
-/** Returns true if `options` has a lock's guard, as opposed to a revision. */
-export const hasLockGuard = (options: unknown): options is { readonly guard: object } =>
-  isRecord(options) && isRecord(options['guard']);
+/** Returns true even if the guard is `undefined`, because ignoring it would leave the write unfenced. */
+export const hasGuard = (options: unknown): options is { readonly guard: unknown } =>
+  isRecord(options) && 'guard' in options;
 
 /** @throws TypeError unless `guard` is that of a lock. */
-export function toFence(guard: object): Fence {
-  const { kind, path, relation } = guard as Partial<Fence>;
+export function toFence(guard: unknown): Fence {
+  const { kind, path, relation } = Object(guard) as Partial<Fence>;
   if (kind === 'created' && relation === 'equal' && typeof path === 'string') return guard as Fence;
-  const advice =
-    'guard' in guard ? 'not the lock itself' : 'so use a compare in a transaction for this one';
-  throw new TypeError(`The guard must be a revision or lock.guard, ${advice}`);
+  throw new TypeError(`The guard must be lock.guard, ${explainInvalidGuard(guard)}`);
+}
+
+function explainInvalidGuard(guard: unknown): string {
+  if (typeof guard === 'number')
+    return `not the number ${guard}; lock.token is for other systems, and the conditions on a revision are "ifRevision", "ifAbsent" and "unchangedSince"`;
+  if (!isRecord(guard)) return `not ${guard === null ? 'null' : `a value of type ${typeof guard}`}`;
+  return 'guard' in guard
+    ? 'not the lock itself'
+    : 'so use a compare in a transaction for this one';
 }
 
 /** Returns a `send` for writes that take effect only while `fence` holds. Its path is absolute. */

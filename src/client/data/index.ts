@@ -15,7 +15,7 @@ export {
 } from './changes.ts';
 export { countInWindow, countWithTtl } from './counters.ts';
 export { adviseOnEtcdNamesakes } from './etcd-namesakes.ts';
-export { createFencedSend, type Fence, type Guarded, hasLockGuard, toFence } from './fence.ts';
+export { createFencedSend, type Fence, type Guarded, hasGuard, toFence } from './fence.ts';
 export {
   type FileChange,
   type FollowedFile,
@@ -32,6 +32,7 @@ export {
   toLiveLeaseId,
 } from './lease-options.ts';
 export { PathPrefix } from './path-prefix.ts';
+export { registerRoute, sendAlone } from './sole-operation.ts';
 export {
   type Compare,
   count,
@@ -71,11 +72,13 @@ export { UsageTotals } from './usage-totals.ts';
 export { Watches, WatchRefusedError } from './watch.ts';
 export { WatchQueue } from './watch-queue.ts';
 export {
+  checkSoleOptions,
   type DeleteOptions,
   parseCountOptions,
-  parseSetArguments,
+  parseSetOptions,
+  parseUnchangedSince,
   parseWindowOptions,
-  parseWriteArguments,
+  parseWriteOptions,
   type SetOptions,
 } from './write-arguments.ts';
 export { writeIfRevision } from './write-if-revision.ts';

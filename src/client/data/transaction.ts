@@ -10,7 +10,6 @@ import {
 } from '../../protocol/native/index.ts';
 import {
   adviseCompare,
-  adviseGuard,
   captureOptions,
   checkInteger,
   checkString,
@@ -23,6 +22,7 @@ import {
 import { FileContent } from './bodies.ts';
 import { type Lease, toLeaseId, toLiveLeaseId } from './lease-options.ts';
 import type { Counted, Created } from './types.ts';
+import { parseUnchangedSince } from './write-arguments.ts';
 
 /** A condition on a file, for the `compares` of a transaction. Create one with `when`. */
 export type Compare = NativeCompare;
@@ -127,29 +127,38 @@ export const when = {
 } as const;
 
 type WriteTerms = TtlOptions & {
-  /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
-  readonly guard?: number;
-  /** Requires that the file does not exist, like a guard of 0. */
+  /**
+   * Fails the whole transaction with ERR_REV_MISMATCH if the file was written after this revision. A missing
+   * file passes. -1 is unconditional.
+   */
+  readonly unchangedSince?: number;
+  /** Requires that the file does not exist. */
   readonly ifAbsent?: boolean;
   /** The lease to attach the file to. */
   readonly lease?: Lease | number;
 };
 
+function adviseCondition(name: string): string | undefined {
+  if (name === 'guard')
+    return 'pass the guard of a lock in the second argument of transact(), or a revision as "unchangedSince"';
+  return intendedOption(name, ['unchangedSince']) === null ? adviseCompare(name) : undefined;
+}
+
 const putRules = {
-  names: ['guard', 'ifAbsent', 'lease', 'ttl', 'ttlMs'],
-  explain: (name) => (intendedOption(name, ['ifAbsent']) ? undefined : adviseGuard(name)),
+  names: ['unchangedSince', 'ifAbsent', 'lease', 'ttl', 'ttlMs'],
+  explain: (name) => (intendedOption(name, ['ifAbsent']) ? undefined : adviseCondition(name)),
 } as const satisfies OptionRules;
 const delRules = {
-  names: ['guard'],
-  explain: (name) => (name === 'recursive' ? 'del() deletes one file' : adviseGuard(name)),
+  names: ['unchangedSince'],
+  explain: (name) => (name === 'recursive' ? 'del() deletes one file' : adviseCondition(name)),
 } as const satisfies OptionRules;
 const createRules = {
   names: ['lease', 'ttl', 'ttlMs'],
   explain: adviseCompare,
 } as const satisfies OptionRules;
 const countRules = {
-  names: ['guard', 'ttl', 'ttlMs'],
-  explain: adviseGuard,
+  names: ['unchangedSince', 'ttl', 'ttlMs'],
+  explain: adviseCondition,
 } as const satisfies OptionRules;
 
 /** Returns the fields that decide when a written file is deleted. */
@@ -176,24 +185,28 @@ export const put = (
 ): OperationOf<'set'> => {
   rejectIfRevision(path, terms);
   const captured = captureOptions(terms, putRules);
-  const { ifAbsent = false, guard = ifAbsent ? 0 : -1 } = captured;
-  if (ifAbsent && guard !== 0) throw new TypeError('Pass only one of "ifAbsent", "guard"');
+  if (captured.ifAbsent && captured.unchangedSince !== undefined)
+    throw new TypeError('Pass only one of "ifAbsent", "unchangedSince"');
+  const rev = parseUnchangedSince(terms);
   return {
     kind: 'set',
     path: checkPath(path),
     body: copyBody(body),
-    rev: checkInteger(guard, 'guard'),
+    rev: captured.ifAbsent ? 0 : rev,
     ...toLifeFields(path, captured),
   };
 };
 
 /** Returns a transaction operation that deletes a file. */
-export function del(path: string, terms: Pick<WriteTerms, 'guard'> = {}): OperationOf<'delete'> {
+export function del(
+  path: string,
+  terms: Pick<WriteTerms, 'unchangedSince'> = {},
+): OperationOf<'delete'> {
   // biome-ignore lint/complexity/noArguments: the array that `map` passes is not part of the signature
   if (isArrayCallback([...arguments])) return del(path);
   rejectIfRevision(path, terms);
-  const { guard } = captureOptions(terms, delRules);
-  return { kind: 'delete', path: checkPath(path), rev: checkInteger(guard ?? -1, 'guard') };
+  captureOptions(terms, delRules);
+  return { kind: 'delete', path: checkPath(path), rev: parseUnchangedSince(terms) };
 }
 
 /**
@@ -218,7 +231,7 @@ export const create = (
 export function count(
   path: string,
   delta: number,
-  terms: Pick<WriteTerms, 'guard' | 'ttl' | 'ttlMs'> = {},
+  terms: Pick<WriteTerms, 'unchangedSince' | 'ttl' | 'ttlMs'> = {},
 ): OperationOf<'count'> {
   const captured = captureOptions(terms, countRules);
   const ttlMs = parseTtlOptions(captured);
@@ -226,7 +239,7 @@ export function count(
     kind: 'count',
     path: checkPath(path),
     delta: checkInteger(delta, 'delta'),
-    rev: checkInteger(captured.guard ?? -1, 'guard'),
+    rev: parseUnchangedSince(terms),
     ...(ttlMs !== null && { ttlMs, isWindow: true }),
   };
 }

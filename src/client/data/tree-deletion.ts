@@ -1,7 +1,7 @@
 // Deletes a subtree step by step, for the library and the HTTP API.
 import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
 import { controlDirectory, parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import { badPathError, checkFunction, checkInteger, checkString } from '../common/index.ts';
+import { badPathError, checkFunction, checkString } from '../common/index.ts';
 import type { ReplyTo, RequestFields } from '../transport/index.ts';
 import type { Senders } from './fence.ts';
 import { fencePartCount } from './fence.ts';
@@ -62,17 +62,17 @@ export class TreeDeletion {
   revision = 0;
   readonly #deps: TreeDeletionDeps;
   readonly #path: string;
-  readonly #hasRevisionGuard: boolean;
+  readonly #isConditional: boolean;
   #deletableRevisionMax: number;
   #changeId: string | null = null;
   #isFile = false;
   #usesTransactionFallback = false;
 
   /**
-   * @param guard  if not `null`, a file with a later revision is a conflict.
+   * @param unchangedSince  if not `null`, a file with a later revision is a conflict.
    * @throws ERR_BAD_PATH.
    */
-  constructor(deps: TreeDeletionDeps, path: string, guard: number | null) {
+  constructor(deps: TreeDeletionDeps, path: string, unchangedSince: number | null) {
     if (/[^/]\/$/.test(path)) {
       const reason = 'it ends in an empty name, as when a variable is not set';
       throw badPathError(path, `${reason}. If you mean all of it, omit the last slash`);
@@ -81,8 +81,8 @@ export class TreeDeletion {
     if (isInControl(path)) throw badPathError(path, `the cluster manages ${controlDirectory}`);
     this.#deps = deps;
     this.#path = path;
-    this.#hasRevisionGuard = guard !== null;
-    this.#deletableRevisionMax = guard ?? Number.POSITIVE_INFINITY;
+    this.#isConditional = unchangedSince !== null;
+    this.#deletableRevisionMax = unchangedSince ?? Number.POSITIVE_INFINITY;
   }
 
   /** @throws ClusterError, whose effect is unknown if any file was deleted. */
@@ -92,9 +92,9 @@ export class TreeDeletion {
       this.#usesTransactionFallback = this.#isFile || this.#deps.isFenced === true;
       this.#changeId = await this.#deps.getChangeId();
       // Check the whole subtree first, so that an existing conflict leaves it intact.
-      const conflict = this.#hasRevisionGuard ? await this.#runPass(true) : null;
+      const conflict = this.#isConditional ? await this.#runPass(true) : null;
       const firstKept = conflict ?? (await this.#runPass(false));
-      if (!this.#hasRevisionGuard || firstKept === null) return;
+      if (!this.#isConditional || firstKept === null) return;
       const message = `"${firstKept}" was written after revision ${this.#deletableRevisionMax}`;
       throw new ClusterError('ERR_REV_MISMATCH', message);
     } catch (cause) {
@@ -183,7 +183,7 @@ export class TreeDeletion {
 
 /** Returns the error for an unconfirmed deletion of `/`, which stands for the directory `absolute`. */
 export function rootDeletionError(absolute: string): ClusterError {
-  const remedy = 'If you mean that, pass a revision as the guard, such as { guard: -1 }';
+  const remedy = 'If you mean that, pass { unchangedSince: await client.revision() }';
   const [what, alternative] =
     absolute === '/' ? ['tree', ''] : ['namespace', `, or delete "${absolute}" through the client`];
   return new ClusterError(
@@ -196,7 +196,11 @@ export function rootDeletionError(absolute: string): ClusterError {
 export async function deleteTree(
   { requests, sendFenced }: Senders,
   path: string,
-  { guard, onProgress, ...options }: DeleteTreeOptions,
+  {
+    unchangedSince,
+    onProgress,
+    ...options
+  }: DeleteTreeOptions & { readonly unchangedSince: number },
 ): Promise<number> {
   if (onProgress !== undefined) checkFunction(onProgress, 'onProgress option');
   const action = `Cannot delete ${checkString(path, 'path')}`;
@@ -226,8 +230,7 @@ export async function deleteTree(
     },
     onProgress,
   };
-  const upTo =
-    guard === undefined || checkInteger(guard, 'guard') === -1 ? null : Math.max(0, guard);
+  const upTo = unchangedSince === -1 ? null : Math.max(0, unchangedSince);
   const deletion = new TreeDeletion(deps, path, upTo);
   await deletion.run();
   return deletion.deletedCount;

@@ -61,8 +61,6 @@ export type WindowOptions = CallOptions &
 
 /** The options of `Namespace.count`. */
 export type CountOptions = CallOptions & {
-  /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
-  readonly guard?: number;
   /**
    * If this call creates the counter, deletes it after this time, such as `'30s'` or `'10m'`. Later
    * counts do not extend it. From 1 s to 366 days.
@@ -77,10 +75,9 @@ export type DeleteTreeOptions = CallOptions & {
   /**
    * If any file was written after this revision, the call deletes nothing and fails with
    * ERR_REV_MISMATCH. It also fails if it finds such a file while deleting, after it has deleted
-   * the others. Defaults to -1, which is unconditional. An explicit guard also confirms that
-   * the whole tree is meant by `/`.
+   * the others. -1 is unconditional. The option also confirms that the whole tree is meant by `/`.
    */
-  readonly guard?: number;
+  readonly unchangedSince?: number;
   /** Called after each step that deleted files, with the total so far. */
   readonly onProgress?: (deleted: number) => void;
 };

@@ -9,7 +9,7 @@ type Transactor = {
   ): Promise<Pick<Decision, 'revision' | 'succeeded'>>;
 };
 
-/** Applies `operation` if the file was last written at `revision`. A guard would also accept a missing file. */
+/** Applies `operation` if the file was last written at `revision`. `unchangedSince` would also accept a missing file. */
 export async function writeIfRevision(
   client: Transactor,
   action: string,

@@ -86,7 +86,7 @@ export type RegistrationClient = {
   watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
   grant(lengthMs: number, options: GrantOptions): Promise<Lease>;
   renew(lease: number, options: EventOptions): Promise<number | null>;
-  set(path: string, body: string, guard: number, options: LeaseOptions): Promise<number>;
+  set(path: string, body: string, options: LeaseOptions): Promise<number>;
 };
 
 type RegistrationDeps = {
@@ -367,7 +367,7 @@ export class ActiveRegistration implements Registration {
     const lease = this.#leaseId;
     if (this.#isEnded || lease === 0) return;
     try {
-      const revision = await this.#client.set(path, text, -1, { lease, ...this.#callOptions });
+      const revision = await this.#client.set(path, text, { lease, ...this.#callOptions });
       // A later write by another client may already have been observed.
       if (path !== this.#path || lease !== this.#leaseId || revision <= this.#storedBodyRevision)
         return;
@@ -492,7 +492,7 @@ export class ActiveRegistration implements Registration {
     if (lease === 0) return;
     this.#instance = { ...this.#instance, state: 'draining', reason: '' };
     await this.#client
-      .set(this.#path, this.#desiredBody, -1, { lease, timeoutMs })
+      .set(this.#path, this.#desiredBody, { lease, timeoutMs })
       .catch(() => undefined);
     await this.#releaseLease(lease, timeoutMs);
   }

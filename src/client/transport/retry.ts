@@ -7,7 +7,7 @@ import type { InSession, NativeReply, NativeRequest } from '../../protocol/nativ
  * - `read`: the request changes nothing.
  * - `repeat`: the request is idempotent.
  * - `once`: a write without a request number. If the connection is lost before the response, its
- *   effect is unknown. A guard does not make a retry safe, because the retry fails if the first
+ *   effect is unknown. A condition does not make a retry safe, because the retry fails if the first
  *   attempt succeeded.
  * - `session`: a write that is numbered in a session, so it takes effect once however often it is
  *   sent. Without sessions it behaves like `once`.

@@ -56,7 +56,7 @@ async function deleteBatch(client: Client, batch: readonly ListedFile[]): Promis
   while (left.length > 0) {
     try {
       await client.transact({
-        ifTrue: left.map(({ path, revision }) => del(path, { guard: revision })),
+        ifTrue: left.map(({ path, revision }) => del(path, { unchangedSince: revision })),
       });
       break;
     } catch (error) {

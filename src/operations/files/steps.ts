@@ -9,7 +9,7 @@ import {
   type ProgressReporter,
   TransactionSplitter,
 } from '../../base/index.ts';
-import { type Client, del, put, when } from '../../client/index.ts';
+import { type Client, del, put, sendAlone, when } from '../../client/index.ts';
 import { OperationError, throwWithUnknownEffect } from '../errors.ts';
 import { formatFileCount, type ListedFile } from './listing.ts';
 
@@ -176,15 +176,15 @@ async function tryApplyBatch(client: Client, steps: readonly FileChangeStep[]): 
 
 async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<void> {
   const terms = ({ lease, revision }: NonNullable<FileChangeStep['write']>) => ({
-    guard: revision,
+    unchangedSince: revision,
     ...(lease ? { lease } : {}),
   });
   const [first] = steps;
   if (first?.write !== undefined && isOversized(first)) {
     const { remove, write } = first;
-    const { guard, ...lease } = terms(write);
-    const condition = write.mustExist ? { ifRevision: guard } : { guard };
-    await client.set(write.path, write.body, { ...lease, ...condition });
+    const { unchangedSince: ifRevision, ...lease } = terms(write);
+    if (write.mustExist) await client.set(write.path, write.body, { ...lease, ifRevision });
+    else await sendAlone(client, put(write.path, write.body, terms(write)));
     if (remove) await client.delete(remove.path, { ifRevision: remove.revision });
     return;
   }
@@ -195,7 +195,7 @@ async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Pro
     }),
     ifTrue: steps.flatMap(({ remove, write }) => [
       ...(write ? [put(write.path, write.body, terms(write))] : []),
-      ...(remove ? [del(remove.path, { guard: remove.revision })] : []),
+      ...(remove ? [del(remove.path, { unchangedSince: remove.revision })] : []),
     ]),
   });
   if (!succeeded) throw new ClusterError('ERR_REV_MISMATCH', 'a source was written or deleted');

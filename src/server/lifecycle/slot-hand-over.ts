@@ -75,7 +75,7 @@ async function takeStep(context: Context): Promise<void> {
     const spare = await findReadySpare(context, members, isSoleVoter);
     if (!isSoleVoter) return change({ kind: 'replace', out: node.id, in: spare, keep: true, park });
     // A leader cannot replace itself, so its successor must vote first.
-    if (slot !== null) await client.set(slotPath(slot), spare, -1, { signal });
+    if (slot !== null) await client.set(slotPath(slot), spare, { signal });
     return change({ kind: 'promote', id: spare });
   });
 }

@@ -63,14 +63,14 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
   const node = await testNodes.start('0');
   const client = await testNodes.client(node);
   const one = JSON.stringify({ address: '10.0.0.5:80', static: true });
-  await client.set('/service/web/a', one, 0);
+  await client.set('/service/web/a', one, { ifAbsent: true });
   // A file in a subdirectory of /route is not a route.
-  await client.set('/route/old/shop.example', '{"/":"missing"}', 0);
+  await client.set('/route/old/shop.example', '{"/":"missing"}', { ifAbsent: true });
   const first = await started(node.address);
   await expect.poll(() => ask(first.dns, 'web.service.doozer')).toBe('NOERROR A 10.0.0.5');
   expect(await ask(first.dns, 'db.service.doozer')).toBe('NXDOMAIN');
   expect(await get(first.http, '/', 'shop.example')).toMatch(/^404 /);
-  await client.set('/service/db/a', one.replace('.5:', '.6:'), 0);
+  await client.set('/service/db/a', one.replace('.5:', '.6:'), { ifAbsent: true });
   await expect.poll(() => ask(first.dns, 'db.service.doozer')).toBe('NOERROR A 10.0.0.6');
   gateways.delete(first.gateway);
   await first.gateway.stop();
@@ -91,7 +91,7 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
 
   const again = await testNodes.start('0', { listen: node.address });
   const other = await testNodes.client(again);
-  await other.set('/service/db/a', one.replace('.5:', '.7:'), -1);
+  await other.set('/service/db/a', one.replace('.5:', '.7:'));
   await expect.poll(() => ask(second.dns, 'db.service.doozer')).toBe('NOERROR A 10.0.0.7');
 });
 

@@ -186,7 +186,7 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     context.onTestFinished(() => client.close());
     const a = site.machine('a').start();
     await context.expect.poll(() => client.getJson('/run/shop/length')).toBe(20_000);
-    await client.set('/run/shop/length', '300000', -1);
+    await client.set('/run/shop/length', '300000');
     await a.until(() => readRecord(a.folder)?.phase?.longestLeaseMs === 300_000);
   });
 

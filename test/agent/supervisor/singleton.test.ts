@@ -113,7 +113,7 @@ describe('a program that one of several machines runs', () => {
     const pid = one.pid();
     const client = await connected({ addresses: [server.address] });
     const { path, token } = readStoredLock(one);
-    await client.delete(path, -1);
+    await client.delete(path);
     await until(() => starts() === 2, 'a restart');
     expect([isRunning(pid), readStoredLock(one).token > token]).toEqual([false, true]);
     destroy(one);

@@ -45,9 +45,9 @@ describe('transaction syntax', () => {
       ],
       ifTrue: [
         put('/a', Buffer.from('x')),
-        put('/a', Buffer.from(''), { guard: 5, lease: 12 }),
+        put('/a', Buffer.from(''), { unchangedSince: 5, lease: 12 }),
         del('/a'),
-        del('/a', { guard: 0 }),
+        del('/a', { unchangedSince: 0 }),
         get('/a'),
         create('/q/', Buffer.from('x'), { lease: 3 }),
         count('/n', 1),

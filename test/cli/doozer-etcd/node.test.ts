@@ -184,7 +184,7 @@ test.runIf(hasPrograms('etcdctl'))(
     expect(readdirSync(nodes.data('b/member/wal'))).toEqual([]);
 
     // A third voter keeps the old cluster's quorum.
-    await (await nodes.client(...pair)).set('/ctl/cal/2', '', 0);
+    await (await nodes.client(...pair)).set('/ctl/cal/2', '', { ifAbsent: true });
     const third = await nodes.start('c', {
       clusterName: 'etcd-cluster',
       attach: [pair[0].address],

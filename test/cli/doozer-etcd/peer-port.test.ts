@@ -27,7 +27,7 @@ async function tryWrite({ address }, name: string, client = 'test') {
   const options = { addresses: [address], onlyThese: true, sessionLengthMs: null, client };
   return nodes
     .clientWith({ ...options, tls: pemFiles(name, 'ca') })
-    .then((connected) => connected.set('/a', '', -1))
+    .then((connected) => connected.set('/a', ''))
     .then(
       () => 'written',
       ({ code }) => code,
@@ -61,7 +61,7 @@ test("only a member's or an operator's certificate has access without a password
     onlyThese: true,
     tls: pemFiles(userCertificate, 'ca'),
   });
-  await open.set('/a', '', -1);
+  await open.set('/a', '');
   await root.call('userDelete', { name: user });
   await expect(open.get('/a')).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
   expect(await tryUser()).toEqual(denied);

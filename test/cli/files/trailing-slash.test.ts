@@ -31,23 +31,23 @@ describe.each([
   ['HTTP DELETE', http('/apps/'), http('/apps')],
   [
     'deleteTree',
-    () => client().deleteTree('/apps/', { guard: -1 }),
+    () => client().deleteTree('/apps/', { unchangedSince: -1 }),
     () => client().deleteTree('/apps'),
   ],
   [
     'deleteTree in a namespace',
-    () => client().namespace('/apps/').deleteTree('/', { guard: -1 }),
-    () => client().namespace('/apps').deleteTree('/', { guard: -1 }),
+    () => client().namespace('/apps/').deleteTree('/', { unchangedSince: -1 }),
+    () => client().namespace('/apps').deleteTree('/', { unchangedSince: -1 }),
   ],
   [
     'deleteTree of the root of a namespace',
     () => client().namespace('/apps').deleteTree('/'),
-    () => client().namespace('/apps').deleteTree('/', { guard: -1 }),
+    () => client().namespace('/apps').deleteTree('/', { unchangedSince: -1 }),
   ],
   [
     'deleteTree of the root',
     () => client().deleteTree('/'),
-    () => client().deleteTree('/', { guard: -1 }),
+    () => client().deleteTree('/', { unchangedSince: -1 }),
   ],
 ])('%s', (_, mistaken, deliberate) => {
   it('deletes nothing unless the path is confirmed', async () => {

@@ -94,7 +94,7 @@ for (const { isAvailable, launch, name } of systems) {
     it('exits after a lost lock only when all descendants are gone', async () => {
       const { child, pids } = await start(['lock'], family, stubborn, 3);
       const exited = once(child, 'exit');
-      for await (const { path } of client.walk('/lock/a/*')) await client.delete(path, -1);
+      for await (const { path } of client.walk('/lock/a/*')) await client.delete(path);
       expect(await exited).toEqual([123, null]);
       expect(pids.filter(isRunning)).toEqual([]);
     });

@@ -139,7 +139,7 @@ describe('the program under a lock', () => {
     await until(() => pids().length === 2, 'the program');
     const both = pids();
     expect(both.map(isAlive)).toEqual([true, true]);
-    for await (const { path } of client.walk('/lock/a/*')) await client.delete(path, -1);
+    for await (const { path } of client.walk('/lock/a/*')) await client.delete(path);
     const { errors, status } = await ended;
     expect(status).toBe(123);
     expect(errors).toMatch(/^doozer: lock "\/lock\/a" was lost: .*; terminating "sh"\n$/);

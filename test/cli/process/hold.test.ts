@@ -187,7 +187,7 @@ describe('doozer lock', () => {
       if (name === 'SIGTERM') program.end(0);
     };
     const [path = ''] = await listLockFiles('/lock/a');
-    await client.delete(path, -1);
+    await client.delete(path);
     expect(await ended).toBe(123);
     expect(program.signals[0]).toBe('SIGTERM');
     const explanation = `The lock or leadership "${path}" is lost: its file was deleted`;
@@ -203,7 +203,7 @@ describe('doozer lock', () => {
       if (name === 'SIGKILL') program.end(137);
     };
     const [path = ''] = await listLockFiles('/lock/a');
-    await client.delete(path, -1);
+    await client.delete(path);
     expect(await ended).toBe(123);
     expect(program.signals).toEqual(['SIGTERM', 'SIGCONT', 'SIGKILL']);
   });
@@ -431,7 +431,7 @@ describe('doozer txn', () => {
   });
 
   it('runs the "else" operations and exits with 1 if a comparison fails', async () => {
-    await client.set('/a', Uint8Array.of(0, 255), -1);
+    await client.set('/a', Uint8Array.of(0, 255));
     const { revision = 0 } = (await client.get('/a')) ?? {};
     const result = await txn('absent /a', 'then', 'set /b ""', 'else', 'get /a');
     expect(result).toEqual({ status: 1, output: `get /a ${revision} "\\x00\\xff"\n`, errors: '' });
@@ -440,7 +440,7 @@ describe('doozer txn', () => {
   });
 
   it('applies nothing if one operation is rejected', async () => {
-    await client.set('/a', '', -1);
+    await client.set('/a', '');
     const result = await txn('then', 'set /b ""', 'set /a 0 ""');
     expect(result).toMatchObject({
       status: 1,

@@ -65,7 +65,9 @@ describe('a client of real nodes', () => {
     if (second.succeeded) expect.fail('the value differs, so the compare should fail');
     expect(second.results[0]?.created).toBe(wrote.revision);
     expect(second.results[1]).toBe(null);
-    const refused = client.transact({ ifTrue: [put('/t/b', ''), put('/t/a', '', { guard: 0 })] });
+    const refused = client.transact({
+      ifTrue: [put('/t/b', ''), put('/t/a', '', { unchangedSince: 0 })],
+    });
     await expect(refused).rejects.toMatchObject({ code: 'ERR_REV_MISMATCH', effect: 'none' });
     expect(await client.get('/t/b')).toBe(null);
   });
@@ -77,7 +79,9 @@ describe('a client of real nodes', () => {
     expect(names).toEqual(made.map(({ path }) => path));
     await Promise.all(Array.from({ length: 20 }, () => client.count('/n', 1)));
     expect(await client.count('/n', -5)).toMatchObject({ value: 15 });
-    await expect(client.count('/n', 1, { guard: 0 })).rejects.toMatchObject({
+    await expect(
+      client.transact({ ifTrue: [count('/n', 1, { unchangedSince: 0 })] }),
+    ).rejects.toMatchObject({
       code: 'ERR_REV_MISMATCH',
     });
   });
@@ -99,7 +103,7 @@ describe('a client of real nodes', () => {
       const path = `/mine-${ms}`;
       const lease = await client.grant(ms);
       expect(lease.isLost).toBe(false);
-      const revision = await client.set(path, 'x', 0, { lease });
+      const revision = await client.set(path, 'x', { ifAbsent: true, lease });
       expect(await client.get(path)).toMatchObject({ lease: lease.id, created: revision });
       await new Promise((resolve) => setTimeout(resolve, 1.5 * ms));
       expect(lease.isLost).toBe(false);
@@ -109,7 +113,7 @@ describe('a client of real nodes', () => {
       expect(lease.isLost).toBe(true);
       expect(await client.get(path)).toBe(null);
       expect(await client.lease(lease.id)).toBe(null);
-      await expect(client.set(path, 'x', 0, { lease })).rejects.toMatchObject({
+      await expect(client.set(path, 'x', { ifAbsent: true, lease })).rejects.toMatchObject({
         code: 'ERR_NO_LEASE',
       });
       await expect(client.revoke(lease.id)).rejects.toMatchObject({ code: 'ERR_NO_LEASE' });
@@ -118,7 +122,7 @@ describe('a client of real nodes', () => {
 
   it('lets a lease with keep: false expire', async () => {
     const lease = await client.grant(1000, { keep: false });
-    await client.set('/let-go', 'x', 0, { lease });
+    await client.set('/let-go', 'x', { ifAbsent: true, lease });
     expect(await client.renew(lease)).toBeGreaterThan(0);
     await until(async () => (await client.get('/let-go')) === null, 'the file is deleted');
     expect(lease.isLost).toBe(true);
@@ -128,20 +132,20 @@ describe('a client of real nodes', () => {
   it('revokes its leases and its session on close', async () => {
     const other = await testNodes.client(...nodes);
     const lease = await other.grant(60_000);
-    await other.set('/other', 'x', 0, { lease });
+    await other.set('/other', 'x', { ifAbsent: true, lease });
     await other.close();
     expect(lease.isLost).toBe(true);
     expect(await client.get('/other')).toBe(null);
   });
 
   it('never returns a local read older than a revision that it has seen', async () => {
-    const revision = await client.set('/fresh', '1', -1);
+    const revision = await client.set('/fresh', '1');
     const local = await client.read('/fresh', { local: true });
     expect(local.at).toBeGreaterThanOrEqual(revision);
     expect(local.file?.revision).toBe(revision);
     expect(local.ageMs).toBeLessThan(5000);
     const pendingRead = client.read('/fresh', { atLeast: revision + 1 });
-    const next = await client.set('/fresh', '2', -1);
+    const next = await client.set('/fresh', '2');
     // A node's own status write may have taken that revision.
     expect((await pendingRead).at).toBeGreaterThan(revision);
     expect(await client.read('/none')).toMatchObject({ file: null, ageMs: null });
@@ -177,11 +181,11 @@ describe('a client of real nodes', () => {
   });
 
   it('watches from the current revision, with previous bodies', async () => {
-    await client.set('/w', 'zero', -1);
+    await client.set('/w', 'zero');
     for (let round = 0; round < 20; round++) {
       const watch = client.watch('/w', { previous: true });
       const before = await readText('/w');
-      const revision = await client.set('/w', `${round}`, -1);
+      const revision = await client.set('/w', `${round}`);
       const { value } = await watch.next();
       expect(value?.revision).toBe(revision);
       expect(value?.previous && decodeUtf8(value.previous)).toBe(before);

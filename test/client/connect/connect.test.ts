@@ -12,7 +12,7 @@ describe('connect()', () => {
   it('connects to the cluster in a URI', async () => {
     const { address, node } = await start();
     const client = await connected(`doozer:?ca=${address}`);
-    expect(await client.set('/a', 'body', 0)).toBe(1);
+    expect(await client.set('/a', 'body', { ifAbsent: true })).toBe(1);
     expect(await client.get('/a')).toMatchObject({ body: utf8('body'), revision: 1 });
     expect(await client.self()).toBe(node.id);
   });
@@ -21,7 +21,7 @@ describe('connect()', () => {
     const { address } = await start();
     const client = await connected({ addresses: [address] });
     const body = Uint8Array.from({ length: 2 ** 20 }, (_, i) => i * 31);
-    await client.set('/big', body, 0);
+    await client.set('/big', body, { ifAbsent: true });
     expect(sameBytes((await client.get('/big'))?.body ?? noBytes, body)).toBe(true);
   });
 
@@ -57,7 +57,7 @@ describe('connect()', () => {
     boot.node.cluster.set('/ctl/ns/prod/X', prod.address);
     const bootUri = `doozer:?ca=${boot.address}`;
     const client = await connected({ uri: 'doozer:?cn=prod', bootUri });
-    await client.set('/a', '', 0);
+    await client.set('/a', '', { ifAbsent: true });
     expect(prod.node.cluster.revision).toBe(1);
     expect(await codeOf(connect({ uri: 'doozer:?cn=none', bootUri }))).toBe('ERR_UNREACHABLE');
   });

@@ -22,7 +22,7 @@ it('waits for a write that it has sent late, for as long as the node may delay i
   };
   const windowSize = 256;
   world.fates('set', ...Array(windowSize + 1).fill('slow'));
-  const writes = Array.from({ length: windowSize + 1 }, () => outcomeOf(client.set('/a', '', -1)));
+  const writes = Array.from({ length: windowSize + 1 }, () => outcomeOf(client.set('/a', '')));
   await delay(limits.transferMsMax);
   expect(world.of('set')).toHaveLength(windowSize);
   world.connected().sendDelayedResponses();

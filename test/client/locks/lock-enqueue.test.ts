@@ -113,7 +113,7 @@ describe('a lock', () => {
   it('is lost if its file was deleted before the watch started', async () => {
     const client = await connect();
     const lock = await client.lock('/l');
-    await client.delete(lock.path, -1);
+    await client.delete(lock.path);
     await world.settle();
     expect(lock.isLost).toBe(true);
   });

@@ -53,7 +53,7 @@ export class ConformanceCluster {
     const client = await testNodes.clientWith({ addresses: [leader.address], secret });
     const attached = { ...options, attach: [leader.address] };
     const vote = async (slot: string) => {
-      await client.set(`/ctl/cal/${slot}`, '', 0);
+      await client.set(`/ctl/cal/${slot}`, '', { ifAbsent: true });
       await until(async () => !(await slots(client)).includes(''), 'the slot is filled');
     };
     const follower = await testNodes.start('follower', attached);
@@ -77,7 +77,7 @@ export class ConformanceCluster {
   /** Deletes all files that a case left behind. */
   async clear(): Promise<void> {
     for await (const { path } of this.#client.walk('/**')) {
-      if (!path.startsWith('/ctl/')) await this.#client.delete(path, -1);
+      if (!path.startsWith('/ctl/')) await this.#client.delete(path);
     }
   }
 

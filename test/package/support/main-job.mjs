@@ -14,7 +14,7 @@ const node = spawn('doozerd', args, { stdio: 'inherit' });
 const ended = once(node, 'exit');
 try {
   const client = await connect({ addresses: [address], openTimeoutMs: 30_000 });
-  await client.set('/greeting', 'hello', 0);
+  await client.set('/greeting', 'hello', { ifAbsent: true });
   const get = ['-a', `doozer:?ca=${address}`, 'get', '/greeting'];
   assert.equal(execFileSync('doozer', get, { encoding: 'utf8' }), 'hello');
   const anything = { '~standard': { validate: (value) => ({ value }) } };

@@ -48,7 +48,7 @@ function createScratchSpace(directory) {
 async function createBackup() {
   const client = await nodes.client(await nodes.start('a', tinyValueCache));
   const fill = (round, some = numbers) =>
-    Promise.all(some.map((i) => client.set(`/data/${100 + i}`, sampleValue(100 * round + i), -1)));
+    Promise.all(some.map((i) => client.set(`/data/${100 + i}`, sampleValue(100 * round + i))));
   await fill(0);
   mkdirSync(nodes.data('scratch'));
   const scratchSpace = createScratchSpace(nodes.data('scratch'));

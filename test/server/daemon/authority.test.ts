@@ -46,7 +46,7 @@ async function startPair(tls, ca) {
   const first = await nodes.start('0', { tls, timing });
   const pair = [first, await nodes.start('1', { tls, timing, attach: [first.address] })];
   const client = await connectTo(first, ca);
-  await client.set('/ctl/cal/1', '', 0);
+  await client.set('/ctl/cal/1', '', { ifAbsent: true });
   await until(async () => (await slots(client)).every((id) => id !== ''), 'both nodes vote');
   return pair;
 }
@@ -57,7 +57,7 @@ async function roll(pair, tls, ca) {
     await node.stop();
     pair[i] = await nodes.start(String(i), { tls, timing, listen: node.address });
     const client = await connectTo(pair[i], ca);
-    await client.set('/a', String(i), -1);
+    await client.set('/a', String(i));
     expect(await slots(client)).toEqual([expect.stringMatching(/./), expect.stringMatching(/./)]);
     await client.close();
   }
@@ -81,7 +81,7 @@ test('every port presents the renewed certificate, and open connections continue
   now.mockRestore();
   for (const { serialNumber } of await fetchAll())
     expect(serialNumber).not.toBe(before.serialNumber);
-  await client.set('/a', 'after', -1);
+  await client.set('/a', 'after');
 });
 
 test.runIf(hasPrograms('openssl')).each([

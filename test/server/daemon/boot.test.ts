@@ -45,7 +45,8 @@ async function formCluster(daemons: readonly Daemon[]): Promise<string> {
   const [first] = daemons;
   if (first === undefined) return '';
   const client = await nodes.client(first);
-  for (let slot = 1; slot < daemons.length; slot++) await client.set(`/ctl/cal/${slot}`, '', 0);
+  for (let slot = 1; slot < daemons.length; slot++)
+    await client.set(`/ctl/cal/${slot}`, '', { ifAbsent: true });
   await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
   expect(await slots(client)).toHaveLength(daemons.length);
   const ids = new Set<string>();

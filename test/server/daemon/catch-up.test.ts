@@ -31,13 +31,13 @@ test.each([
   const leader = await nodes.start('a', options);
   const member = await nodes.start('b', { ...options, attach: [leader.address] });
   const client = await only(leader);
-  for (let i = 0; i < fileCount; i++) await client.set(`/data/${i}`, new Uint8Array(30_000), -1);
+  for (let i = 0; i < fileCount; i++) await client.set(`/data/${i}`, new Uint8Array(30_000));
   await (await only(member)).revision();
   await member.stop();
   const written = () => readMetric(leader, 'doozer_snapshots_written_total');
   const before = await written();
   let count = 0;
-  const write = () => client.set('/hot', sampleValue(++count, 8000), -1);
+  const write = () => client.set('/hot', sampleValue(++count, 8000));
   while (count < 40) await write();
   await until(
     async () => (await written()) >= before + 2 || !(await write()),

@@ -12,7 +12,7 @@ function startWriting(client: Client): () => Promise<number> {
   const done = (async () => {
     let count = 0;
     while (!isOver) {
-      await client.set('/count', String(++count), -1);
+      await client.set('/count', String(++count));
       // Yield to the nodes, which run in this process too.
       await pause(5);
     }

@@ -54,7 +54,7 @@ describe('a node without data and without an address to attach to', () => {
     const first = await nodes.start('a');
     const before = await nodes.client(first);
     const self = await before.self();
-    const revision = await before.set('/kept', 'x', 0);
+    const revision = await before.set('/kept', 'x', { ifAbsent: true });
     await first.stop();
     const second = await nodes.start('a');
     const after = await nodes.client(second);
@@ -82,7 +82,7 @@ describe('a node that attaches', () => {
       'the node sees itself as a learner',
     );
     expect(await slots(client)).toHaveLength(1);
-    await client.set('/ctl/cal/1', '', 0);
+    await client.set('/ctl/cal/1', '', { ifAbsent: true });
     await until(async () => (await slots(client))[1] === self, 'the slot is held');
     expect((await client.admin.members()).membership.voters).toContain(self);
   });
@@ -233,7 +233,7 @@ describe('stopping a node', () => {
       const written = writers.map(async (client, i) => {
         let count = 0;
         // Every write must succeed, so any error fails the test.
-        for (; !isOver || count < 20; count++) await client.set(`/w/${i}`, String(count), -1);
+        for (; !isOver || count < 20; count++) await client.set(`/w/${i}`, String(count));
         return count;
       });
       await until(async () => (await read(writers[0], '/w/2')) !== null, 'writes are under way');
@@ -254,7 +254,7 @@ describe('stopping a node', () => {
     const attach = [first.address];
     const client = await nodes.client(first);
     const voter = await nodes.start('b', { attach, dataDirectory: null });
-    await client.set('/ctl/cal/1', '', 0);
+    await client.set('/ctl/cal/1', '', { ifAbsent: true });
     await until(async () => (await slots(client))[1] !== '', 'the node is a voter');
     const spare = await nodes.start('c', { attach, dataDirectory: null });
     const members = async () => [...(await client.admin.members()).membership.addresses.values()];

@@ -47,7 +47,7 @@ describe('a node that lost its vote and term', () => {
     const [first, , last] = daemons;
     const client = await nodes.client(first);
     const before = await slots(client);
-    await client.set('/kept', 'x', 0);
+    await client.set('/kept', 'x', { ifAbsent: true });
     await last.stop();
     flip(join(nodes.data('2'), 'state'), ...stateSlots);
     const back = await nodes.start('2', { silenceMs: 1000 });
@@ -104,7 +104,7 @@ describe('a sole voter that lost acknowledged entries', () => {
   test('refuses to start until the operator discards the lost entries', async () => {
     const daemon = await nodes.start('0');
     const client = await nodes.client(daemon);
-    for (let i = 0; i < 3; i++) await client.set(`/${i}`, 'x', 0);
+    for (let i = 0; i < 3; i++) await client.set(`/${i}`, 'x', { ifAbsent: true });
     await daemon.stop();
     const segment = join(nodes.data('0'), 'log/00000001.seg');
     // Corrupt the sync before the last one. A sole voter treats damage to the last one as a torn
@@ -126,7 +126,9 @@ describe('a sole voter that lost acknowledged entries', () => {
     );
     const again = await nodes.start('0');
     // The revision is beyond any that a client saw for the lost writes.
-    expect(await (await nodes.client(again)).set('/after', 'x', 0)).toBeGreaterThan(1e9);
+    expect(
+      await (await nodes.client(again)).set('/after', 'x', { ifAbsent: true }),
+    ).toBeGreaterThan(1e9);
   });
 });
 

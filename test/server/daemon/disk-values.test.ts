@@ -28,7 +28,7 @@ const snapshotsWritten = (daemon) => readMetric(daemon, 'doozer_snapshots_writte
 const check = async (name) =>
   JSON.parse((await runOfflineCommand('check', '--json', nodes.data(name))).output);
 const times = (length, run) => Promise.all(Array.from({ length }, (_, i) => run(i)));
-const fill = (client) => times(count, (i) => client.set(`/data/${i}`, sampleValue(i), -1));
+const fill = (client) => times(count, (i) => client.set(`/data/${i}`, sampleValue(i)));
 const expectData = (client) =>
   times(count, async (i) => {
     const { body } = await client.get(`/data/${i}`);
@@ -175,8 +175,8 @@ test('an idle node frees the space of deleted values, also in files that hold li
   const client = await only(daemon);
   await times(2 * count, (i) =>
     i % 2 === 0
-      ? client.set(`/data/${i / 2}`, sampleValue(i / 2), -1)
-      : client.set(`/old/${i}`, new Uint8Array(10_000), -1),
+      ? client.set(`/data/${i / 2}`, sampleValue(i / 2))
+      : client.set(`/old/${i}`, new Uint8Array(10_000)),
   );
   await until(
     () =>

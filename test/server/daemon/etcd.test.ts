@@ -43,15 +43,15 @@ test('files under /etcd may be as large as an etcd request, in every protocol @s
   const { daemon, etcd } = await startWithEtcd('m');
   const client = await nodes.client(daemon);
   const body = new Uint8Array(limits.etcdRequestBytesCeiling).fill(120);
-  await client.set('/etcd/native=', body, -1);
+  await client.set('/etcd/native=', body);
   const url = `http://${daemon.address}/v1/tree/etcd/http=`;
   expect((await fetch(url, { method: 'PUT', body })).status).toBe(201);
   expect((await etcd.get('/native')).length).toBe(body.length);
   expect((await client.get('/etcd/http=')).body.length).toBe(body.length);
   const tooLarge = { code: 'ERR_TOO_LARGE' };
-  await expect(client.set('/etcdx', body, -1)).rejects.toMatchObject(tooLarge);
+  await expect(client.set('/etcdx', body)).rejects.toMatchObject(tooLarge);
   const larger = new Uint8Array(body.length + 1);
-  await expect(client.set('/etcd/native=', larger, -1)).rejects.toMatchObject(tooLarge);
+  await expect(client.set('/etcd/native=', larger)).rejects.toMatchObject(tooLarge);
 });
 
 test('a node applies its own request limits, in gRPC and JSON', async () => {
@@ -92,9 +92,9 @@ test('a restore jumps beyond the last etcd revision in the backup, even to a poi
     async () => (await client.admin.health()).backup.newestMs !== null,
     'the backup has data',
   );
-  const beforeEnabling = await client.set('/plain', '', -1);
+  const beforeEnabling = await client.set('/plain', '');
   const { daemon, etcd } = await startWithEtcd('r', { attach: [member.address], isReplica: true });
-  const afterFirstPut = await client.set('/etcd/a=', 'one', -1);
+  const afterFirstPut = await client.set('/etcd/a=', 'one');
   for (const value of ['two', 'three']) await etcd.put('/a', value);
   etcd.close();
   await client.close();

@@ -44,7 +44,7 @@ test('a node whose only seed is localhost starts alone', async () => {
     listen,
     seeds: [listen.replace('127.0.0.1', 'localhost')],
   });
-  expect(await (await nodes.client(daemon)).set('/a', 'x', 0)).toBeGreaterThan(0);
+  expect(await (await nodes.client(daemon)).set('/a', 'x', { ifAbsent: true })).toBeGreaterThan(0);
 });
 
 test('a node that reaches itself through a proxy waits, and joins once that leads to a member', async () => {

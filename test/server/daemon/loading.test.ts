@@ -22,7 +22,7 @@ test('a node that loads slowly is live but not ready, tells its peers so, and lo
   const first = await nodes.start('a', { etcd: await findFreeAddress() });
   const { address, etcdAddress } = first;
   const client = await nodes.client(first);
-  await client.set('/a', 'stored', -1);
+  await client.set('/a', 'stored');
   const { nodeId } = await client.admin.status();
   await client.close();
   await first.stop();

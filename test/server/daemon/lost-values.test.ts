@@ -179,7 +179,7 @@ describe('damaged values', () => {
     expect(await cluster.run('lost-keys')).toMatchObject({ status: 1, output: '/data/6\n' });
     await cluster.restart();
     await cluster.awaitReadiness('values damaged');
-    await client.set('/data/6', 'again', -1);
+    await client.set('/data/6', 'again');
     await cluster.awaitReadiness('ready');
     expect(await readSnapshot(client)).toBeGreaterThan(70_000);
   });
@@ -270,7 +270,7 @@ describe('damaged values', () => {
     cluster.damageEverywhere(2, 4);
     const resumeLeader = suspendLoads(context, cluster.data(0));
     await client.transact(swap('/data/6', '=', sampleValue(6)));
-    await client.set('/data/4', 'again', -1);
+    await client.set('/data/4', 'again');
     const leader = await (await cluster.client(0)).admin.health();
     expect([leader.role, leader.appliedIndex < leader.commitIndex]).toEqual(['leader', true]);
     const { health } = Admin.prototype;
@@ -290,7 +290,7 @@ describe('damaged values', () => {
     const cluster = await DamagedCluster.start(context, 1);
     await cluster.restart();
     await (await cluster.etcd()).call('put', { key: '/k3', ignoreValue: true });
-    await (await cluster.client()).set('/data/4', 'again', -1);
+    await (await cluster.client()).set('/data/4', 'again');
     const [directory, oldVolume] = [join(cluster.data(), 'values'), cluster.data('old')];
     await cluster.restart(0, () => {
       cluster.damageEverywhere(4);

@@ -32,7 +32,7 @@ const stopAll = (daemons: readonly Daemon[]) => Promise.all(daemons.map((daemon)
 test('one of three nodes continues with all its data, and new members can join', async () => {
   const daemons = await nodes.voters(3);
   const client = await nodes.client(...daemons);
-  for (let i = 0; i < 20; i++) await client.set(`/kept/${i}`, `${i}`, 0);
+  for (let i = 0; i < 20; i++) await client.set(`/kept/${i}`, `${i}`, { ifAbsent: true });
   const before = await client.revision();
   const ids = await slots(client);
   await stopAll(daemons);
@@ -73,7 +73,7 @@ test('one of three nodes continues with all its data, and new members can join',
 test('reports that the survivor of two voters has every acknowledged write @slow', async () => {
   const daemons = await nodes.voters(2);
   const client = await nodes.client(...daemons);
-  await client.set('/x', 'y', 0);
+  await client.set('/x', 'y', { ifAbsent: true });
   await stopAll(daemons);
   expect((await newEpoch(nodes.data('1'))).output).toMatch(
     /^holds {5}all acknowledged writes, because every majority included this node, unless this directory is an old copy$/m,
@@ -83,15 +83,15 @@ test('reports that the survivor of two voters has every acknowledged write @slow
 test('a new epoch never reuses a revision, and a watch from the old epoch cannot resume in it @slow', async () => {
   const daemons = await nodes.voters(3);
   const client = await nodes.client(...daemons);
-  const seen = await client.set('/lock', 'a', 0);
-  await client.set('/lock', 'b', -1);
+  const seen = await client.set('/lock', 'a', { ifAbsent: true });
+  await client.set('/lock', 'b');
   await stopAll(daemons);
   await newEpoch('--yes', nodes.data('2'));
   const survivor = await nodes.start('2');
   const later = await nodes.client(survivor);
   const watch = later.watch('/lock', { from: seen })[Symbol.asyncIterator]();
   await expect(watch.next()).rejects.toMatchObject({ code: 'ERR_COMPACTED' });
-  expect(await later.set('/lock', 'c', -1)).toBeGreaterThan(seen + 1_000_000_000);
+  expect(await later.set('/lock', 'c')).toBeGreaterThan(seen + 1_000_000_000);
   // Running the command again starts another epoch and loses nothing.
   await survivor.stop();
   expect((await newEpoch('--yes', nodes.data('2'))).output).toMatch(/^becomes {3}epoch 3 /m);
@@ -108,12 +108,12 @@ test('a replica follows its cluster into the new epoch and never returns to the 
     isReplica: true,
   });
   const client = await nodes.client(replica);
-  await client.set('/x', 'old', 0);
+  await client.set('/x', 'old', { ifAbsent: true });
   await stopAll(daemons);
   await newEpoch('--yes', nodes.data('0'));
   const listen = first?.address ?? '';
   const survivor = await nodes.client(await nodes.start('0', { listen }));
-  const write = () => survivor.set('/x', 'new', -1).then(Boolean, () => false);
+  const write = () => survivor.set('/x', 'new').then(Boolean, () => false);
   await until(write, 'the survivor accepts a write');
   const own = { addresses: [replica.address], onlyThese: true };
   const expectNewValue = async () => {
@@ -132,7 +132,7 @@ test('a replica that is the only survivor rebuilds the cluster, and status says 
   const [voter] = await nodes.voters(1);
   const options = { ...captureLog().options, attach: [voter.address], isReplica: true };
   const replica = await nodes.start('r', options);
-  await (await nodes.client(replica)).set('/x', 'kept', 0);
+  await (await nodes.client(replica)).set('/x', 'kept', { ifAbsent: true });
   await voter.stop();
   const { exit, said } = startProgram(['doozer', 'status', '--address', replica.address]);
   await exit;
@@ -146,7 +146,7 @@ test('a replica that is the only survivor rebuilds the cluster, and status says 
   });
   const survivor = await nodes.start('r');
   const client = await nodes.client(survivor);
-  await client.set('/y', 'new', 0);
+  await client.set('/y', 'new', { ifAbsent: true });
   expect(await read(client, '/x')).toBe('kept');
   await nodes.start('1', { attach: [survivor.address] });
   await until(
@@ -158,7 +158,7 @@ test('a replica that is the only survivor rebuilds the cluster, and status says 
 test('--copy starts another cluster while the original runs, and ignores the store @slow', async () => {
   const daemons = await nodes.voters(2);
   const client = await nodes.client(...daemons);
-  await client.set('/x', 'kept', 0);
+  await client.set('/x', 'kept', { ifAbsent: true });
   const { lineage } = await client.admin.members();
   await eventually(async () =>
     expect(await read(await nodes.client(daemons[0]), '/x')).toBe('kept'),
@@ -173,7 +173,7 @@ test('--copy starts another cluster while the original runs, and ignores the sto
     output: expect.stringMatching(/^becomes {3}an independent cluster.*its own --backup/ms),
   });
   const copy = await nodes.client(await nodes.start('0'));
-  await copy.set('/y', 'new', 0);
+  await copy.set('/y', 'new', { ifAbsent: true });
   expect(await read(copy, '/x')).toBe('kept');
   expect((await copy.admin.members()).lineage.clusterId).not.toBe(lineage.clusterId);
 });
@@ -263,7 +263,7 @@ test('changes nothing while another member responds or a node is using the direc
   );
   const back = await nodes.start('0');
   const client = await nodes.client(back, second);
-  await client.set('/goes-on', 'x', 0);
+  await client.set('/goes-on', 'x', { ifAbsent: true });
   expect(await client.revision()).toBeLessThan(1000);
 });
 

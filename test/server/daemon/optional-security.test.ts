@@ -39,7 +39,7 @@ test('links with a peer that has neither TLS nor the secret, only while both are
     tls: { caFile: tls.caFile },
   });
   // A write needs both voters.
-  await plain.set('/a', 'plain', -1);
+  await plain.set('/a', 'plain');
   expect((await secure.get('/a')).text()).toBe('plain');
   expect((await secure.admin.health()).optionalSecurity).toEqual({
     acceptsPlaintext: true,
@@ -79,7 +79,7 @@ test.each([false, true])(
     });
     expect(authenticate.mock.calls.some(([secret]) => secret === 'secret')).toBe(!hasTls);
     const only = { addresses: [joiner.address], onlyThese: true, secret: 'secret' };
-    await (await testNodes.clientWith(only)).set('/a', 'joined', -1);
+    await (await testNodes.clientWith(only)).set('/a', 'joined');
     const reader = await testNodes.clientWith({ addresses: [first.address], onlyThese: true });
     expect((await reader.get('/a')).text()).toBe('joined');
   },
@@ -107,6 +107,6 @@ test('nodes with different optional secrets link without one, and report that', 
   await restart(0, { secrets: optionalSecret });
   await restart(1, { secrets: { ...optionalSecret, rw: 'mistyped' } });
   const client = await testNodes.clientWith({ addresses: [nodes[0].address], onlyThese: true });
-  await client.set('/a', 'linked', -1);
+  await client.set('/a', 'linked');
   expect((await client.admin.health()).optionalSecurity.peers).toEqual([nodes[1].address]);
 });

@@ -16,7 +16,7 @@ test('enforces permissions on every node and replica, including for forwarded lo
       testNodes.clientWith({ addresses: [node.address], onlyThese: true, secret });
     const operator = await clientOf('w');
     const rights = { read: ['/config/**'], write: ['/locks/**'] };
-    await operator.set('/ctl/access/app', accessFile(rights, 'app.one'), -1);
+    await operator.set('/ctl/access/app', accessFile(rights, 'app.one'));
     // A linearizable read ensures that the other nodes have the file too.
     for (const node of [second, third]) await (await clientOf('w', node)).get('/ctl/access/app');
     const apps = await Promise.all(nodes.map((node) => clientOf('app.one', node)));
@@ -24,12 +24,12 @@ test('enforces permissions on every node and replica, including for forwarded lo
     await Promise.all(locks.map((lock) => lock.release()));
     for (const app of apps) {
       const refused = { code: 'ERR_ACCESS_DENIED' };
-      await expect(app.set('/config/x', '', -1)).rejects.toMatchObject(refused);
+      await expect(app.set('/config/x', '')).rejects.toMatchObject(refused);
     }
     const from = (await operator.revision()) + 1;
     const watches = apps.map((app) => app.watch('/**', { from }));
-    await operator.set('/private/x', 'hidden', -1);
-    await operator.set('/config/x', 'shown', -1);
+    await operator.set('/private/x', 'hidden');
+    await operator.set('/config/x', 'shown');
     for (const watch of watches) {
       for await (const { path, body } of watch) {
         expect(path).toMatch(/^\/(locks|config)\//);
@@ -40,7 +40,7 @@ test('enforces permissions on every node and replica, including for forwarded lo
       for await (const { path } of app.watch('/**')) expect(path).toBeUndefined();
     });
     const ended = Promise.allSettled(waiting);
-    await operator.delete('/ctl/access/app', -1);
+    await operator.delete('/ctl/access/app');
     const ends = await ended;
     const denied = expect.objectContaining({ code: 'ERR_ACCESS_DENIED' });
     expect(ends).toEqual(nodes.map(() => ({ status: 'rejected', reason: denied })));

@@ -43,7 +43,7 @@ test('the smallest member sets the quota, and every interface reports it', async
   const metrics = await (await fetch(`http://${large.address}/metrics`)).text();
   expect(metrics).toContain(`doozer_memory_quota_bytes ${3 * mib}\n`);
   expect(metrics).toMatch(/doozer_memory_used_bytes 31\d{5}\n/);
-  for (let i = 0; i < 3; i++) await client.delete(`/data/${i}`, -1);
+  for (let i = 0; i < 3; i++) await client.delete(`/data/${i}`);
   await client.set('/more', '');
   await until(async () => !(await hasAlarm(client, 'memory-full')()), 'no alarm');
 });
@@ -86,7 +86,7 @@ test('a replica stops reading when the data outgrows it, and reloads once the da
   await write(client, 0, 30);
   await until(hasAlarm(local, 'memory-too-small'), 'the alarm');
   expect((await local.admin.health()).memory.usedBytes).toBeLessThan(10 * mib);
-  for (let i = 0; i < 30; i++) await client.delete(`/data/${i}`, -1);
+  for (let i = 0; i < 30; i++) await client.delete(`/data/${i}`);
   const revision = await client.set('/after', 'deleted');
   await until(
     () =>

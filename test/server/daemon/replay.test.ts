@@ -13,7 +13,7 @@ const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese
 
 async function fill(daemon) {
   const client = await only(daemon);
-  for (let i = 0; i < count; i++) await client.set(`/data/${i}`, sampleValue(i, 8000), -1);
+  for (let i = 0; i < count; i++) await client.set(`/data/${i}`, sampleValue(i, 8000));
 }
 
 async function expectFile(daemon, i) {

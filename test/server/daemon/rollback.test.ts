@@ -47,14 +47,14 @@ test("a cluster can be rolled back from its backup, and the rollback can be undo
 
   await backupCommand('init', url);
   const { good, bad } = await withNode('first', async (client) => ({
-    good: await client.set('/colour', 'good', -1),
-    bad: await client.set('/colour', 'bad', -1),
+    good: await client.set('/colour', 'good'),
+    bad: await client.set('/colour', 'bad'),
   }));
 
   await restoreAt('rolled-back', good);
   await withNode('rolled-back', async (client) => {
     expect(decodeUtf8((await client.get('/colour')).body)).toBe('good');
-    expect(await client.set('/next', '', -1)).toBeGreaterThan(bad);
+    expect(await client.set('/next', '')).toBeGreaterThan(bad);
   });
   expect((await backupCommand('get', '-at', String(bad), url, '/colour')).output).toBe('bad');
 

@@ -34,7 +34,7 @@ async function expectAllVoters(daemons: readonly Daemon[], secret = ''): Promise
     const { lineage, membership } = await client.admin.members();
     expect([...membership.addresses.values()].sort()).toEqual(seeds);
     clusters.add(lineage?.clusterId ?? '');
-    await client.set(`/from/${daemon.address}`, 'x', 0);
+    await client.set(`/from/${daemon.address}`, 'x', { ifAbsent: true });
   }
   expect(clusters.size).toBe(1);
   return [...clusters].join();
@@ -91,7 +91,7 @@ describe('nodes started with the same seed list', () => {
       expect(await response.text()).toContain('until 1 more of its seeds have joined');
     }
 
-    const waiting = follower.set('/waiting', 'x', 0);
+    const waiting = follower.set('/waiting', 'x', { ifAbsent: true });
     const { nodeId } = await follower.admin.home();
     await client.admin.changeMembership({ kind: 'promote', id: nodeId }, null);
     await waiting;
@@ -100,7 +100,7 @@ describe('nodes started with the same seed list', () => {
     const marker = `/ctl/node/${(await client.admin.home()).nodeId}/awaits-seeds`;
     await until(async () => (await client.get(marker)) === null, 'the founder has seen its seeds');
     await client.admin.changeMembership({ kind: 'remove', id: nodeId }, null);
-    await client.set('/alone-again', 'x', 0);
+    await client.set('/alone-again', 'x', { ifAbsent: true });
   });
 
   test('also form a cluster in memory and with a secret @slow', async () => {

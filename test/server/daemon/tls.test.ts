@@ -31,7 +31,7 @@ beforeAll(async () => {
     nodes.push(
       await testNodes.start(String(i + 1), { tls: nodeTls(name), attach: [first.address] }),
     );
-    await client.set(`/ctl/cal/${i + 1}`, '', 0);
+    await client.set(`/ctl/cal/${i + 1}`, '', { ifAbsent: true });
   }
   await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
 });
@@ -57,8 +57,8 @@ describe('three nodes with mutual TLS', () => {
         if (seen.length === 2) return;
       }
     })();
-    const revision = await client.set('/tls/a', 'x', 0);
-    await client.set('/tls/b', 'y', 0);
+    const revision = await client.set('/tls/a', 'x', { ifAbsent: true });
+    await client.set('/tls/b', 'y', { ifAbsent: true });
     await watching;
     expect(seen).toEqual(['/tls/a', '/tls/b']);
     for (const { address } of nodes) {
@@ -68,9 +68,9 @@ describe('three nodes with mutual TLS', () => {
         tls: { caFile: pemFile('ca') },
       });
       expect(await read(one, '/tls/a'), address).toBe('x');
-      await one.set('/tls/a', 'x', -1);
+      await one.set('/tls/a', 'x');
     }
-    await expect(client.set('/tls/a', 'x', revision)).rejects.toThrow();
+    await expect(client.set('/tls/a', 'x', { ifRevision: revision })).rejects.toThrow();
   });
 
   it('are reachable from the command line with the CA in the environment', async () => {

@@ -70,7 +70,7 @@ test.concurrent.for(cases)(
     await daemon.stop();
     daemon = await restart();
     const client = await nodes.client(daemon);
-    await client.set('/before', 'x', 0);
+    await client.set('/before', 'x', { ifAbsent: true });
     const voters = await slots(client);
     await until(() => readText(at('peers'))?.includes('"self"') === true, 'the peers are recorded');
     const [lock, peers] = [readText(at('lock')), readText(at('peers'))];
@@ -96,7 +96,7 @@ test.concurrent.for(cases)(
       'the certificate is usable',
     );
     await until(() => readText(at('peers')) === peers, 'the peers are rewritten');
-    await client.set('/after', 'y', 0);
+    await client.set('/after', 'y', { ifAbsent: true });
     await daemon.stop();
     const last = await nodes.client(await restart());
     expect([await read(last, '/before'), await read(last, '/after')]).toEqual(['x', 'y']);

@@ -120,7 +120,7 @@ export class Site extends Stage {
     }
     await this.start(this.addMachine(hasBackup ? { seeds: [addressAt(0)], minVoters: 1 } : {}));
     for (let i = 1; i < size; i++) {
-      await this.withClient(this.machines[0], (client) => client.set(slotPath(`${i}`), '', -1));
+      await this.withClient(this.machines[0], (client) => client.set(slotPath(`${i}`), ''));
       await this.start(this.addMachine(), [addressAt(0)]);
     }
     await this.untilHealthy();
@@ -176,7 +176,7 @@ export class Site extends Stage {
   write(count: number): Promise<void> {
     return this.withClient(this.machines[0], async (client) => {
       const paths = Array.from({ length: count }, () => `/data/${this.#writeCount++}`);
-      await Promise.all(paths.map((path) => client.set(path, bodyOf(path), -1)));
+      await Promise.all(paths.map((path) => client.set(path, bodyOf(path))));
       this.acknowledged.push(...paths);
     });
   }
@@ -199,7 +199,7 @@ export class Site extends Stage {
       const { values } = await client.admin.lostValues({ recheck: 'none', from: 0 });
       for (const { path, changed } of values) {
         await expect(client.get(path)).rejects.toThrow('damaged');
-        await client.delete(path, changed);
+        await client.delete(path, { ifRevision: changed });
         this.acknowledged = this.acknowledged.filter((other) => other !== path);
       }
     });

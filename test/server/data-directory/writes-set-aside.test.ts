@@ -16,7 +16,7 @@ test('an alarm names the commands that read the lost writes and that dismiss it'
   const start = (i) => nodes.start(`${i}`, { listen: addresses[i], attach: addresses });
   const put = async (path, ...daemons) => {
     const client = await nodes.client(...daemons);
-    await client.set(path, `value of ${path}`, -1);
+    await client.set(path, `value of ${path}`);
     await client.close();
   };
   await first[1].stop();
@@ -92,9 +92,9 @@ test('the offline commands warn of a sole voter that its spare has contradicted'
 test('doozerd read lists the last writes of a stopped node, and prints its files', async () => {
   const node = await nodes.start('0');
   const client = await nodes.client(node);
-  for (const path of ['/a/1', '/a/2', '/b']) await client.set(path, path, -1);
-  await client.set('/a/1', Uint8Array.of(255), -1);
-  await client.delete('/b', -1);
+  for (const path of ['/a/1', '/a/2', '/b']) await client.set(path, path);
+  await client.set('/a/1', Uint8Array.of(255));
+  await client.delete('/b');
   const directory = nodes.data('0');
   expect((await readDirectory(directory)).errors).toContain('a node is running');
   await client.close();

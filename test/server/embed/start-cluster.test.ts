@@ -9,12 +9,12 @@ test('an in-memory cluster starts with all its voters and survives the loss of i
   const client = await cluster.connect();
   const { membership } = await client.admin.members();
   expect([...membership.voters].sort()).toEqual([...ids].sort());
-  await client.set('/a', 'before', 0);
+  await client.set('/a', 'before', { ifAbsent: true });
   const { leader } = await client.admin.status();
   const leading = cluster.nodes.find(({ id }) => id === leader);
   await leading?.stop();
   expect(await leading?.ended).toBeNull();
-  await client.set('/a', 'after', -1);
+  await client.set('/a', 'after');
   const after = await client.admin.members();
   expect([...after.membership.voters].sort()).toEqual(ids.filter((id) => id !== leader).sort());
   await client.close();

@@ -28,7 +28,7 @@ describe('an embedded node', () => {
     const first = await startNode({ ...options, log: (line) => lines.push(line) });
     const client = await first.connect();
     expect(await client.self()).toBe(first.id);
-    await client.set('/kept', 'body', 0);
+    await client.set('/kept', 'body', { ifAbsent: true });
     await client.close();
     await expect(first.connect({ secert: 'x' })).rejects.toThrow('did you mean "secret"?');
     expect(lines.map(({ msg }) => msg)).toContain('cluster bootstrapped');

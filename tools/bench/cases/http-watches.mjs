@@ -65,7 +65,7 @@ async function measure({ contender, options }, nodes) {
     await sample('idle');
     timer = setInterval(() => {
       const sentMs = performance.timeOrigin + performance.now();
-      client.set('/watched/file', String(sentMs), -1).catch((error) => {
+      client.set('/watched/file', String(sentMs)).catch((error) => {
         figures.errors += 1;
         figures.firstError ??= error.message;
       });

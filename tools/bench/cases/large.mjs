@@ -134,7 +134,7 @@ async function openAttach(stage) {
       try {
         await waitUntilServing(first, template.address);
         const client = await connectTo(template.address);
-        await client.set('/ctl/cal/1', '', -1);
+        await client.set('/ctl/cal/1', '');
         const address = await freeAddress();
         const beganMs = performance.now();
         const data = join(template.scratch, `attached-${n}`);

@@ -183,7 +183,7 @@ async function measureVisibilityMs(cluster, replica) {
   })().catch(() => {});
   const doneAtMs = new Map();
   for (let i = 0; i < 500; i++) {
-    doneAtMs.set(await writer.set('/visible', String(i), -1), performance.now());
+    doneAtMs.set(await writer.set('/visible', String(i)), performance.now());
     await pause(2);
   }
   await pause(settleMs);
@@ -283,7 +283,7 @@ async function openBehind(stage) {
   const body = new Uint8Array(valueBytes);
   let next = 0;
   const write = async () => {
-    while (next < entries) await client.set(`/f/${next++ % behindFiles}`, body, -1);
+    while (next < entries) await client.set(`/f/${next++ % behindFiles}`, body);
   };
   await Promise.all(Array.from({ length: 250 }, write));
   const { appliedIndex } = await client.admin.status();

@@ -158,7 +158,7 @@ function describeDoozer({ stand, nodeArgs, env }, folder, address) {
     env: { ...nodeEnv, ...env },
     nodeCommand: [process.execPath, ...nodeArgs, stand.doozerd, ...flags],
     getCommand: [process.execPath, doozer, '-a', `doozer:?ca=${address}`, 'get', key],
-    put: () => withClient((client) => client.set(key, value, -1)),
+    put: () => withClient((client) => client.set(key, value)),
     get: () => withClient(async (client) => Buffer.from((await client.get(key)).body).toString()),
   };
 }

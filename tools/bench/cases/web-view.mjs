@@ -152,7 +152,7 @@ function registerInstances(client, count) {
   return writeEach(count, (i) => {
     const service = i < count / 2 ? 'large' : `small-${Math.floor(i / 10)}`;
     const body = { address: `10.0.${i >> 8}.${i & 255}:80`, tags: ['blue'], static: true };
-    return client.set(`/service/${service}/i${i}`, JSON.stringify(body), -1);
+    return client.set(`/service/${service}/i${i}`, JSON.stringify(body));
   });
 }
 
@@ -164,7 +164,7 @@ async function takeLocks(client, count) {
 }
 
 function writeVersions(client, count) {
-  return writeEach(count, (i) => client.set(`/app/file-${i % 50}`, `version ${i}`, -1));
+  return writeEach(count, (i) => client.set(`/app/file-${i % 50}`, `version ${i}`));
 }
 
 /** Starts a node and a browser. Each of `fills` writes `count` entries. */
@@ -346,7 +346,7 @@ async function commitToRow({ address, web }, phase, changes) {
     }, path);
     const sent = [];
     for (let i = 0; i < changes; i++) {
-      const revision = await client.set(path, `${i}`, -1);
+      const revision = await client.set(path, `${i}`);
       sent.push({ revision, atMs: performance.timeOrigin + performance.now() });
       await pause(80 + Math.random() * 80);
     }

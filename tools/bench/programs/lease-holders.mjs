@@ -17,7 +17,7 @@ async function hold(index) {
     console.error(`${name}: ${lease.lost.reason.message}`),
   );
   for (let file = 0; file < files; file++) {
-    await client.set(`/leased/${name}-${index}/${file}`, 'x', -1, { lease });
+    await client.set(`/leased/${name}-${index}/${file}`, 'x', { lease });
   }
 }
 

@@ -16,7 +16,7 @@ function write(client, key) {
   if (spec.op === 'create') return client.set(key, body, createTerms);
   if (spec.op === 'count')
     return spec.ttlSecs > 0 ? client.countInWindow(key, 1, terms) : client.count(key, 1, terms);
-  return spec.ttlSecs > 0 ? client.set(key, body, terms) : client.set(key, body, -1, terms);
+  return client.set(key, body, terms);
 }
 
 await closedLoop(spec, async (address) => {

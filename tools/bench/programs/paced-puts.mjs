@@ -26,7 +26,7 @@ const timer = setInterval(() => {
     const client = clients[n % connections];
     inFlight++;
     client
-      .set(benchFilePath((n * 7919) % files), benchFileBody(n, valueBytes), -1)
+      .set(benchFilePath((n * 7919) % files), benchFileBody(n, valueBytes))
       .then(() => done++)
       .finally(() => inFlight--);
     n++;

@@ -42,15 +42,15 @@ export const writeScenarios = [
       const { client } = probe;
       await client.admin.finishUpgrade();
       const raw = await probe.connectRaw();
-      const guard = await client.set('/zz', '');
+      const revision = await client.set('/zz', '');
       await probe.stall('treeCheckMs', () =>
-        client.deleteTree('/', { guard: guard - 1 }).catch((error) => {
+        client.deleteTree('/', { unchangedSince: revision - 1 }).catch((error) => {
           if (error.code !== 'ERR_REV_MISMATCH') throw error;
         }),
       );
-      const watch = { kind: 'watch', glob: '/**', from: guard, credits: 1_000_000 };
+      const watch = { kind: 'watch', glob: '/**', from: revision, credits: 1_000_000 };
       await raw.run(range(10, () => watch));
-      await probe.stall('treeWatchedMs', () => client.deleteTree('/', { guard: -1 }));
+      await probe.stall('treeWatchedMs', () => client.deleteTree('/', { unchangedSince: -1 }));
       raw.close();
       const writer = await probe.connectRaw();
       const deleteAll = async (figure, pathOf) => {

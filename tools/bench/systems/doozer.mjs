@@ -62,7 +62,7 @@ async function addVoters(address, voters, secret) {
   const client = await connectWithSecret(secret, [address]);
   try {
     for (let slot = 1; slot < voters; slot++) {
-      await client.set(`/ctl/cal/${slot}`, '', -1);
+      await client.set(`/ctl/cal/${slot}`, '');
       await poll(`a node to take slot ${slot}`, async () => {
         const file = await client.get(`/ctl/cal/${slot}`);
         return (file?.body.length ?? 0) > 0;

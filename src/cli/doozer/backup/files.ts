@@ -107,7 +107,11 @@ async function putIfMissing(
   if (lease !== 0 || (at !== null && isBelow(at, controlDirectory)))
     return { ...result, outcome: 'left' };
   try {
-    return { ...result, outcome: 'put', revision: await client.set(path, body, 0) };
+    return {
+      ...result,
+      outcome: 'put',
+      revision: await client.set(path, body, { ifAbsent: true }),
+    };
   } catch (error) {
     if (!(error instanceof ClusterError) || error.retry !== 'never') throw error;
     if (error.code === 'ERR_REV_MISMATCH') return { ...result, outcome: 'kept' };

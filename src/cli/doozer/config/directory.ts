@@ -143,8 +143,10 @@ export async function toConfigChange(
   }
   const client = await context.connect();
   const { del, put } = await import('../../../client/connect/index.ts');
-  const ifTrue = changes.map(({ body, existingRevision: guard, lease, path }) =>
-    body === null ? del(path, { guard }) : put(path, body, { guard, ...(lease ? { lease } : {}) }),
+  const ifTrue = changes.map(({ body, existingRevision: unchangedSince, lease, path }) =>
+    body === null
+      ? del(path, { unchangedSince })
+      : put(path, body, { unchangedSince, ...(lease ? { lease } : {}) }),
   );
   const before = changes.map(({ path, previousBody }) => ({ path, body: previousBody }));
   return {

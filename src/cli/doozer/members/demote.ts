@@ -1,3 +1,4 @@
+import { del, sendAlone } from '../../../client/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { Action } from '../subcommand.ts';
 import {
@@ -27,7 +28,7 @@ export const demote: Action = async (context, [text = '']) => {
   if (held === null || Buffer.from(held.body).toString() !== id) {
     throw new CliError(`Error: slot ${slot} is no longer held by ${id}; try again`);
   }
-  await client.delete(path, held.revision);
+  await sendAlone(client, del(path, { unchangedSince: held.revision }));
   const after = await waitUntil(
     context,
     `the demotion of ${id}`,

@@ -1,4 +1,4 @@
-import type { Client, Health } from '../../../client/index.ts';
+import { type Client, type Health, put, sendAlone } from '../../../client/index.ts';
 import { isResponsive } from '../../../core/health/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { warnAboutStaleAddresses } from '../status/stale-addresses.ts';
@@ -36,8 +36,9 @@ export const promote: Action = async (context, [text = '', place = null]) => {
   if (target.slot !== slot) {
     const path = `${slotsDirectory}/${slot}`;
     const held = await client.stat(path);
-    // The guard prevents overwriting a concurrent change to the slot.
-    await client.set(path, target.id, held?.kind === 'file' ? held.revision : 0);
+    // The condition prevents overwriting a concurrent change to the slot.
+    const unchangedSince = held?.kind === 'file' ? held.revision : 0;
+    await sendAlone(client, put(path, target.id, { unchangedSince }));
   }
   const after = await waitUntil(
     context,

@@ -1,5 +1,5 @@
 import { formatByteSize, parseByteSize, truncateForMessage } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
+import { type Client, del, put, sendAlone } from '../../../client/index.ts';
 import { getQuotaShare } from '../../../core/health/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
 import {
@@ -93,7 +93,7 @@ const findQuota = async (client: Client, path: Path): Promise<QuotaEntry | undef
 
 async function remove(context: CommandContext, path: Path, guard: number): Promise<void> {
   const client = await context.connect();
-  await client.delete(toQuotaFile(path), guard);
+  await sendAlone(client, del(toQuotaFile(path), { unchangedSince: guard }));
   await context.print(`removed the quota of ${path}\n`, { removed: path });
 }
 
@@ -108,7 +108,7 @@ async function set(
   if (existing?.kind === 'file')
     throw new CliError(`Error: ${path} is a file; set the quota on its directory`);
   const file = toQuotaFile(path);
-  await client.set(file, formatQuotaLimits(wanted), guard);
+  await sendAlone(client, put(file, formatQuotaLimits(wanted), { unchangedSince: guard }));
   const stored = await findQuota(client, path);
   if (stored === undefined)
     throw new CliError(

@@ -75,7 +75,7 @@ async function deleteOnServer(
         deletedCount = total;
         show(() => `${formatFileCount(total)} deleted`);
       };
-      return client.deleteTree(path, { guard, onProgress });
+      return client.deleteTree(path, { unchangedSince: guard, onProgress });
     });
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;

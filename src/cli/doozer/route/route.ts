@@ -7,7 +7,7 @@ import {
   truncateForMessage,
   utf8,
 } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
+import { type Client, del, put, sendAlone } from '../../../client/index.ts';
 import { baseName, parsePath } from '../../../core/paths/index.ts';
 import {
   anyHost,
@@ -182,9 +182,8 @@ async function updateRoute(
       );
     }
     try {
-      const revision = file?.revision ?? 0;
-      if (routes.size > 0) await client.set(path, body, revision);
-      else await client.delete(path, revision);
+      const terms = { unchangedSince: file?.revision ?? 0 };
+      await sendAlone(client, routes.size > 0 ? put(path, body, terms) : del(path, terms));
       return before;
     } catch (error) {
       const isChanged = error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH';

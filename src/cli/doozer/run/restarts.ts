@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, decodeUtf8, limits } from '../../../base/index.ts';
-import { type Client, type Lease, put, when } from '../../../client/index.ts';
+import { type Client, del, type Lease, put, sendAlone, when } from '../../../client/index.ts';
 import { singletonId } from '../../../core/services/index.ts';
 import { type ClusterRunState, readClusterRunState } from '../../../operations/runs.ts';
 import { durationText } from '../../kit/arguments/durations.ts';
@@ -50,7 +50,8 @@ export async function handleRestartRequests(
       const text = decodeUtf8(request.body);
       if (text.startsWith(failed)) continue;
       const failure = text === probeText ? null : await restart();
-      if (failure === null) await client.delete(file, request.revision);
+      if (failure === null)
+        await sendAlone(client, del(file, { unchangedSince: request.revision }));
       else await reportFailure(client, file, failure);
     }
   } catch (error) {
@@ -67,7 +68,8 @@ export async function handleRestartRequests(
 async function reportFailure(client: Client, file: string, failure: string): Promise<void> {
   const request = await client.get(file);
   if (request === null || request.lease === 0) return;
-  await client.set(file, failed + failure, request.revision, { lease: request.lease });
+  const { lease, revision: unchangedSince } = request;
+  await sendAlone(client, put(file, failed + failure, { lease, unchangedSince }));
 }
 
 /** Creates a restart request. @throws CliError if another client has one pending. */
@@ -78,7 +80,7 @@ async function requestRestart(
   lease: Lease,
 ): Promise<void> {
   try {
-    await client.set(restartRequestPath(name, id), text, 0, { lease });
+    await client.set(restartRequestPath(name, id), text, { ifAbsent: true, lease });
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_REV_MISMATCH') throw error;
     // Earlier instances may already have been restarted.
@@ -102,7 +104,7 @@ async function findUnsupervised(
     const left = ids.filter((_, i) => files[i] !== null);
     if (left.length === 0) return left;
     if (performance.now() > endMs) {
-      await Promise.all(left.map((id) => client.delete(restartRequestPath(name, id), -1)));
+      await Promise.all(left.map((id) => client.delete(restartRequestPath(name, id))));
       return left;
     }
     await sleep(pollIntervalMs);

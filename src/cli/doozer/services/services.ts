@@ -149,8 +149,8 @@ async function setWeight(
   const client = await context.connect();
   selectInstances(await readServices(client, service), service, instance);
   const path = weightFile(service, instance);
-  if (weight === defaultWeight) await client.delete(path, -1);
-  else await client.set(path, String(weight), -1);
+  if (weight === defaultWeight) await client.delete(path);
+  else await client.set(path, String(weight));
   const now = weight === 0 ? 'is out of rotation and gets no new requests' : `has weight ${weight}`;
   await context.print(`${service} ${instance} ${now}\n`, { service, id: instance, weight });
   return status.done;

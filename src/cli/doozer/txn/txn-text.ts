@@ -234,11 +234,14 @@ function readOperation(word: string, line: TokenReader, make: TransactionBuilder
   switch (word) {
     case 'set': {
       const path = line.readPath();
-      const guard = line.readRevisionGuard();
-      return make.put(path, line.readQuotedBytes(), { guard, ...line.readOptionalLifetime() });
+      const unchangedSince = line.readRevisionGuard();
+      return make.put(path, line.readQuotedBytes(), {
+        unchangedSince,
+        ...line.readOptionalLifetime(),
+      });
     }
     case 'del':
-      return make.del(line.readPath(), { guard: line.readRevisionGuard() });
+      return make.del(line.readPath(), { unchangedSince: line.readRevisionGuard() });
     case 'get':
       return make.get(line.readPath());
     case 'create': {

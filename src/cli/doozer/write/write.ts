@@ -1,6 +1,6 @@
 // Commands that write one file.
 import { ClusterError, formatShellCommand } from '../../../base/index.ts';
-import type { Client } from '../../../client/index.ts';
+import { type Client, del as deletion, put, sendAlone } from '../../../client/index.ts';
 import { valueBytesMaxAt } from '../../../core/paths/index.ts';
 import { isClusterPath } from '../../../operations/files/listing.ts';
 import { parseRevisionArgument } from '../../kit/arguments/numbers.ts';
@@ -36,7 +36,8 @@ async function write(
   if (body.length === 0 && !context.lifts('empty-value'))
     await checkEmptyBody(context, path, guard);
   await checkWithPrograms(context, [{ path }], () => body);
-  const revision = await client.set(path, body, guard, lease === undefined ? {} : { lease });
+  const terms = { unchangedSince: guard, ...(lease !== undefined && { lease }) };
+  const { revision } = await sendAlone(client, put(path, body, terms));
   await print(`${revision}\n`, { path, revision });
 }
 
@@ -51,8 +52,8 @@ async function checkEmptyBody(context: CommandContext, path: string, guard: numb
   const file = await statIfAllowed(await context.connect(), path);
   const revision = file?.kind === 'file' ? file.revision : 0;
   if (guard === revision) return;
-  const put = formatShellCommand(['doozer', 'put', path, String(guard)]);
-  const valueAdvice = guard === -1 ? '' : `to store ${guard}, run: ${put}; `;
+  const putCommand = formatShellCommand(['doozer', 'put', path, String(guard)]);
+  const valueAdvice = guard === -1 ? '' : `to store ${guard}, run: ${putCommand}; `;
   const line = `Error: standard input is empty, so nothing was written; ${valueAdvice}for an empty file, add ${context.optionFor('empty-value')}`;
   throw guard !== -1 && guard < revision
     ? new CliError(`${line} (REV_MISMATCH)`, status.mismatch)
@@ -93,7 +94,7 @@ export const del: Action<DelOptions> = async (context, [path = '', rev = null]) 
   const client = await context.connect();
   await warnIfEtcdKey(context, path);
   await checkDeletion(context, [path], []);
-  await client.delete(path, guard);
+  await sendAlone(client, deletion(path, { unchangedSince: guard }));
   return status.done;
 };
 
@@ -101,8 +102,11 @@ export const touch: Action = async ({ connect }, [path = '']) => {
   checkPathArgument(path);
   const client = await connect();
   const file = await client.get(path);
-  const terms = file?.lease ? { lease: file.lease } : {};
-  await client.set(path, file?.body ?? new Uint8Array(0), file?.revision ?? 0, terms);
+  const terms = {
+    unchangedSince: file?.revision ?? 0,
+    ...(file?.lease ? { lease: file.lease } : {}),
+  };
+  await sendAlone(client, put(path, file?.body ?? '', terms));
 };
 
 export const nop: Action = async ({ connect }) => {

@@ -116,7 +116,7 @@ describe('a single member', () => {
 test('a learner keeps its reserved id, and takes no empty slot until it is promoted', async () => {
   const first = await start();
   const native = await first.native();
-  await native.set('/ctl/cal/1', '', 0);
+  await native.set('/ctl/cal/1', '', { ifAbsent: true });
   const { client, id } = await addNode(first, true);
   await until(async () => (await native.admin.members()).membership.parked.length === 1);
   expect((await list(client)).find((it) => it.id === id).isLearner).toBe(true);

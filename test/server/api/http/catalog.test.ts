@@ -43,7 +43,7 @@ async function openGateway(address: string) {
 test('uses one index on a node, on a gateway, and on a gateway restarted during an outage', async () => {
   const node = await nodes.start('0');
   const client = await nodes.client(node);
-  await client.set('/service/web/a', instance(1), 0);
+  await client.set('/service/web/a', instance(1), { ifAbsent: true });
   const first = await openGateway(node.address);
   const call = 'health/service/web';
   const before = await get(node.address, call);
@@ -53,8 +53,8 @@ test('uses one index on a node, on a gateway, and on a gateway restarted during 
 
   const servers = [node.address, first.admin];
   const blocked = servers.map((server) => get(server, `${call}?index=${before.index}`));
-  await client.set('/service/db/a', instance(3), 0);
-  await client.set('/service/web/b', instance(2), 0);
+  await client.set('/service/db/a', instance(3), { ifAbsent: true });
+  await client.set('/service/web/b', instance(2), { ifAbsent: true });
   const [after, onGateway] = await Promise.all(blocked);
   expect(after?.text).toContain('"10.0.0.2"');
   expect(after?.index).toBeGreaterThan(before.index);

@@ -83,7 +83,7 @@ describe('the native protocol', () => {
     const cluster = await Cluster.found();
     const node = new ServedNode(cluster);
     const client = node.client();
-    await node.settle(client.set('/a', 'x', -1));
+    await node.settle(client.set('/a', 'x'));
     const status = cluster.node('A').status();
     const broken = { ...status, raft: { ...status.raft, role: Symbol() }, id: Symbol() };
     vi.spyOn(cluster.node('A'), 'status').mockReturnValueOnce(broken as never);
@@ -164,7 +164,7 @@ describe('the apply loop of a real node', () => {
     // Only apply changes the map.
     const spy = vi.spyOn(Object.getPrototypeOf(files.native), 'with').mockImplementation(boom);
     onTestFinished(() => spy.mockRestore());
-    await expect(node.settle(client.set('/a', 'x', -1))).rejects.toThrow('boom');
+    await expect(node.settle(client.set('/a', 'x'))).rejects.toThrow('boom');
     expect(cluster.fatals).toHaveLength(1);
   });
 });

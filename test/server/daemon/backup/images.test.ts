@@ -71,8 +71,8 @@ test('a cluster that returns to an old snapshot accepts writes, but issues no ke
   await until(conflict, 'the alarm is raised');
   expect([await take('number'), await take('short')]).toEqual(Array(2).fill('ERR_STORE_REFUSED'));
   expect(await take('uuid')).toMatch(/^[0-9a-f-]{36}$/);
-  const revision = await client.set('/a', 'x', -1);
-  await Promise.all(Array.from({ length: 600 }, () => client.set('/a', 'y', -1)));
+  const revision = await client.set('/a', 'x');
+  await Promise.all(Array.from({ length: 600 }, () => client.set('/a', 'y')));
   const undo = ['undo', '/a', '--to', `doozer:${revision}`, '--dry-run', '--address', node.address];
   await expect
     .poll(async () => (await doozer(...undo)).text)

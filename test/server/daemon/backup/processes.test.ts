@@ -86,7 +86,7 @@ test("a node reports its backup's state, its errors, and that its cluster was re
     async () => (await health()).state === 'stopped',
     'the copier has found the successor',
   );
-  await expect(client.set('/a', 'x', -1)).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
+  await expect(client.set('/a', 'x')).rejects.toMatchObject({ code: 'ERR_SUPERSEDED' });
   expect((await client.admin.health()).alarms).toMatchObject([
     { name: 'superseded', cause: expect.stringContaining('started at b:1') },
   ]);
@@ -102,7 +102,7 @@ test('a maintenance process verifies the backup and stores a full copy', async (
   const client = await nodes.client(node);
   for (let i = 0; i < 3; i++) {
     const before = found('/log/').length;
-    await client.set('/a', String(i), -1);
+    await client.set('/a', String(i));
     await until(async () => found('/log/').length > before, 'the write is copied');
   }
   const then = Date.now() / 1000 - 2 * 86_400;

@@ -48,7 +48,7 @@ export class DamagedCluster {
   async #fill(keepsLog, hasBackup) {
     const client = await this.client();
     await this.etcd();
-    await Promise.all(numbers.map((n) => client.set(pathOf(n), sampleValue(n), -1)));
+    await Promise.all(numbers.map((n) => client.set(pathOf(n), sampleValue(n))));
     if (hasBackup)
       await eventually(async () =>
         expect(await this.run('backup', 'get', this.options.backup.url, pathOf(4))).toMatchObject({

@@ -45,7 +45,7 @@ export function padUntilCompacted(client, directories, value, keepsLog = false) 
       .filter((name) => /^\d/.test(name))
       .some((name) => readFileSync(join(directory, kind, name)).includes(bytes));
   return eventually(async () => {
-    await client.set('/padding', new Uint8Array(20_000), -1);
+    await client.set('/padding', new Uint8Array(20_000));
     for (const directory of directories) {
       expect(has(directory, 'snapshots', '/padding')).toBe(true);
       // Otherwise the log may lack the value only because it has not been written yet.

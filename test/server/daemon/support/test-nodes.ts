@@ -63,7 +63,7 @@ export class TestNodes {
     const client = await this.clientWith({ addresses: [first.address], secret });
     for (let i = 1; i < count; i++) {
       all.push(await this.start(String(i), { ...options, attach: [first.address] }));
-      await client.set(`/ctl/cal/${i}`, '', 0);
+      await client.set(`/ctl/cal/${i}`, '', { ifAbsent: true });
     }
     await until(async () => (await slots(client)).every((id) => id !== ''), 'all slots are held');
     return all;

@@ -32,7 +32,7 @@ test('a replica keeps one record through a crash, the loss of its data and a dis
   expect(second.id).not.toBe(first.id);
   expect(list()).toEqual([second]);
 
-  await scripted.done(scripted.client.delete(`/ctl/replicas/${second.id}`, -1));
+  await scripted.done(scripted.client.delete(`/ctl/replicas/${second.id}`));
   await scripted.pass(3000);
   expect(list()).toEqual([second]);
 });
@@ -61,7 +61,7 @@ test.each([
   ['is a file', ['/ctl/replicas']],
 ])('a replica writes nothing if the directory %s', async (_, paths) => {
   const { replica, scripted, start, view } = await setUp();
-  await scripted.done(Promise.all(paths.map((path) => scripted.client.set(path, '', -1))));
+  await scripted.done(Promise.all(paths.map((path) => scripted.client.set(path, ''))));
   await start();
   expect(view().files.has(`/ctl/replicas/${replica.node.id}`)).toBe(false);
   expect(view().files.has('/ctl/err')).toBe(false);

@@ -61,7 +61,7 @@ describe('a replica', () => {
     expect(decodeUtf8((await scripted.done(client.get('/w/0')))?.body ?? new Uint8Array())).toBe(
       'w',
     );
-    const revision = await scripted.done(client.set('/x', 'by way of x', 0));
+    const revision = await scripted.done(client.set('/x', 'by way of x', { ifAbsent: true }));
     // A forwarded write is visible locally at once, without querying the cluster.
     expect(replica.node?.view().revision).toBeGreaterThanOrEqual(revision);
     const { file, ageMs } = await scripted.done(client.read('/x', { local: true }));
@@ -342,7 +342,7 @@ describe('a replica', () => {
     const silenced = (['onApplied', 'onEvent'] as const).map((name) =>
       vi.spyOn(replicaChecker, name).mockImplementation(() => {}),
     );
-    await scripted.done(scripted.client.set('/x', 'right', 0));
+    await scripted.done(scripted.client.set('/x', 'right', { ifAbsent: true }));
     const bodyAt = ({ node }: Machine) =>
       decodeUtf8(must(node, 'it runs').view().files.get(path('/x'))?.body ?? new Uint8Array());
     await scripted.until(() => bodyAt(next) === 'wrong');

@@ -32,11 +32,11 @@ async function prepareLoss(names: string, attach: string[]) {
   for (const name of ['onStarted', 'onApplied', 'onEvent', 'onSnapshotInstalled'] as const)
     vi.spyOn(script.cluster.checkers.replicaChecker, name).mockImplementation(() => {});
   const { replica, client } = await startReplica(script, 'X', attach);
-  await script.done(script.client.set('/a', 'old', -1));
+  await script.done(script.client.set('/a', 'old'));
   await script.pass(500);
   const copies = [...names].map((name) => [name, script.copy(name)] as const);
   await script.write('padding', 100);
-  await script.done(client.set('/a', 'lost', -1));
+  await script.done(client.set('/a', 'lost'));
   const watching = client
     .watch('/a')
     .next()
@@ -74,7 +74,7 @@ test('a replica ends its watches although the cluster has reused the lost revisi
   replica.pause(false);
   await revert();
   const writer = connect(script, 'a:1');
-  await script.done(Promise.all(Array.from({ length: 200 }, () => writer.set('/b', '', -1))));
+  await script.done(Promise.all(Array.from({ length: 200 }, () => writer.set('/b', ''))));
   replica.resume();
   await expectOldValue();
 });

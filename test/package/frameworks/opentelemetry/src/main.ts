@@ -15,7 +15,7 @@ const client = await connect();
 exporter.reset();
 const parentId = await trace.getTracer('test').startActiveSpan('parent', async (span) => {
   await client.set('/traced', 'a');
-  await assert.rejects(client.set('/traced', 'b', 0));
+  await assert.rejects(client.set('/traced', 'b', { ifAbsent: true }));
   return span.spanContext().spanId;
 });
 await client.close();

@@ -180,7 +180,7 @@ test.runIf(hasPrograms('openssl'))(
     for (const clientsCertified of [true, false]) {
       const node = await start({ secret: 'correct horse', tls: { ...files, clientsCertified } });
       const access = accessFile({ read: [], write: ['/etcd/app/**'] }, 'app.secret');
-      await (await node.native()).set('/ctl/access/app', access, -1);
+      await (await node.native()).set('/ctl/access/app', access);
       for (const tls of [app, ambiguous]) {
         results.push(
           await node

@@ -41,7 +41,7 @@ it('admits a late seed without a secret while a slot is empty', async () => {
   const first = await startNode(options, { seeds });
   const startSecond = () => startNode({ listen: seeds[1] }, { seeds });
   await expect(startSecond()).rejects.toThrow('etcdctl member add');
-  await (await first.native('root:root-pw')).set('/ctl/cal/1', '', 0);
+  await (await first.native('root:root-pw')).set('/ctl/cal/1', '', { ifAbsent: true });
   const second = await startSecond();
   onTestFinished(async () => void (await Promise.all([first.stop(true), second.stop(true)])));
   expect((await second.grpc().call('userList', {}, headers)).users).toEqual(['alice', 'root']);

@@ -49,7 +49,7 @@ beforeAll(async () => {
   }
   const operator = await node.native('root:root-pw');
   for (const path of ['/many/classified', '/service/web/classified', '/large/0'])
-    await operator.set(path, 'classified', -1);
+    await operator.set(path, 'classified');
   revision = (await operator.get('/large/0')).revision;
 });
 afterAll(() => node.stop());

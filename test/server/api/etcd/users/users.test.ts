@@ -101,7 +101,7 @@ it('keeps secrets working, hides users from readers, and stays closed after auth
   await addUsers(operator);
   await operator.call('authEnable');
   const alice = await node.grpc().logIn('alice', 'alice-pw');
-  await (await node.native('alice:alice-pw')).set('/etcd/app/a=', 'native', -1);
+  await (await node.native('alice:alice-pw')).set('/etcd/app/a=', 'native');
   expect(await alice.get('/app/a')).toBe('native');
   const reader = await node.native('the-reader');
   expect(await reader.get('/etcd/app/a=')).not.toBeNull();

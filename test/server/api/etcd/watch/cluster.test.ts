@@ -12,7 +12,7 @@ test('reports a native write on another node, and then progress', async () => {
   const [first, second] = cluster.nodes;
   const watch = second.grpc().stream('watch');
   await watch.send({ createRequest: { key: '/native' } }).next();
-  await (await first.native()).set('/etcd/native=', 'value', -1);
+  await (await first.native()).set('/etcd/native=', 'value');
   const [event] = (await watch.next()).events;
   expect(text(event?.kv?.value)).toBe('value');
   const { watchId, header } = await watch.send({ progressRequest: {} }).next();

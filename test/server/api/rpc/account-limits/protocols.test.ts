@@ -41,7 +41,7 @@ it('keeps limits through other changes, and lists them outside the table', async
     expect(await access(line), line).toMatchObject({ status: 0 });
   const operator = await node.native();
   const { body } = await operator.get('/ctl/access/kept');
-  await operator.set('/ctl/access/kept', `${Buffer.from(body)},`, -1);
+  await operator.set('/ctl/access/kept', `${Buffer.from(body)},`);
   await access('change kept --read /a');
   expect((await access('limit kept')).output).toBe('kept has the limits --leases 5\n');
   const { output, errors } = await access('');
@@ -117,7 +117,7 @@ it("tells an account a quota's usage only if it may read the whole directory", a
   await run('quota /tenants --files 1');
   const write = async (name, glob) => {
     const client = await node.native((await access(`add ${name} --write ${glob}`)).output.trim());
-    return client.set('/tenants/b/x', '1', -1).catch((error) => error);
+    return client.set('/tenants/b/x', '1').catch((error) => error);
   };
   expect((await write('all', '/tenants')).message).toContain('would hold 2 files');
   expect(await write('tenant', '/tenants/b')).toMatchObject({

@@ -114,9 +114,8 @@ test("the programs' answers follow the user's permissions", async () => {
   await client.set(
     '/ctl/access/app',
     accessFile({ write: ['/shop/workers'], read: ['/shop/workers'] }, 'app.one'),
-    -1,
   );
-  const revision = await client.set('/shop/workers', '4', -1);
+  const revision = await client.set('/shop/workers', '4');
   await client.config('/shop', z.object({ workers: z.number('a private reason') }));
   const offer = async (secret, path = '/shop/workers') =>
     (await connectPage(node, secret)).admin.surveyConfig({
@@ -134,12 +133,12 @@ test("the programs' answers follow the user's permissions", async () => {
 
 test('the history is paged, says where it ends, and omits unreadable files @slow', async () => {
   const { client, get, node } = await start({ secrets });
-  await client.set('/ctl/access/app', accessFile({ read: ['/d/open'] }, 'app.one'), -1);
-  const hidden = await client.set('/d/hidden', 'private', -1);
-  await client.set('/dd', 'a sibling with the same prefix', -1);
+  await client.set('/ctl/access/app', accessFile({ read: ['/d/open'] }, 'app.one'));
+  const hidden = await client.set('/d/hidden', 'private');
+  await client.set('/dd', 'a sibling with the same prefix');
   const revisions = [];
   for (let i = 0; i <= limits.webPastEvents; i++)
-    revisions.unshift(await client.set('/d/open', String(i), -1));
+    revisions.unshift(await client.set('/d/open', String(i)));
   const app = bearer('app.one');
   const [page, operator] = [
     await connectPage(node, 'app.one'),
@@ -165,15 +164,15 @@ test('the history is paged, says where it ends, and omits unreadable files @slow
 
 test('the routes for many values need a secret, and omit unreadable files @slow', async () => {
   const { client, send } = await start({ secrets });
-  await client.set('/ctl/access/app', accessFile({ read: ['/d/*n-open'] }, 'app.one'), -1);
+  await client.set('/ctl/access/app', accessFile({ read: ['/d/*n-open'] }, 'app.one'));
   const expectFiltered = async (url: string) => {
     expect((await send('GET', url)).status, url).toBe(401);
     expect((await send('GET', url, bearer(secrets.rw))).text, url).toContain('/d/hidden');
     const { text } = await send('GET', url, bearer('app.one'));
     expect(text.match(/\/d\/[\w-]+/g), url).toEqual(['/d/an-open']);
   };
-  await client.set('/d/hidden', 'needle', -1);
-  await client.set('/d/an-open', 'needle', -1);
+  await client.set('/d/hidden', 'needle');
+  await client.set('/d/an-open', 'needle');
   await expectFiltered('/$previews?path=/d/hidden&path=/d/an-open');
   await expectFiltered('/$search?text=needle');
   await expectFiltered('/$directory?path=/');
@@ -190,8 +189,8 @@ test('the routes for many values need a secret, and omit unreadable files @slow'
 
 test('reads values in bounded pages, and a directory at one revision', async () => {
   const { client, get } = await start();
-  await client.set('/d/a', 'x'.repeat(limits.webPageValueBytes), -1);
-  await client.set('/d/b', 'old', -1);
+  await client.set('/d/a', 'x'.repeat(limits.webPageValueBytes));
+  await client.set('/d/b', 'old');
   expect((await get('/$previews?path=/d/a&path=/d/b')).answeredCount).toBe(1);
   expect(await get('/$search?text=old&filter=/d/*')).toMatchObject({ matches: [], next: '/d/a' });
   expect(await get('/$search?text=old&after=/d/a')).toMatchObject({
@@ -199,7 +198,7 @@ test('reads values in bounded pages, and a directory at one revision', async () 
     next: null,
   });
   const { revision, next } = await get('/$directory?path=/d');
-  await client.set('/d/b', 'new', -1);
+  await client.set('/d/b', 'new');
   expect(await get(`/$directory?path=/d&revision=${revision}&after=${next}`)).toMatchObject({
     files: [{ bodyBase64: btoa('old') }],
     next: null,
@@ -212,7 +211,7 @@ test('serves the longest path, and answers pipelined requests in order', async (
   for (const route of ['/$file', '/$directory'])
     expect((await send('GET', `${route}?path=${longest}`)).status, route).toBe(200);
 
-  for (const name of ['a', 'b']) await client.set(`/${name}`, name, -1);
+  for (const name of ['a', 'b']) await client.set(`/${name}`, name);
   const [host, port] = node.webAddress.split(':');
   const socket = connect(Number(port), host);
   const head = (name) => `GET /$file?path=/${name} HTTP/1.1\r\nhost: ${host}\r\n`;

@@ -130,7 +130,7 @@ test('the port serves exactly these kinds of request', () => {
 
 test("the ticket's account decides, whatever secret the client names, until it is removed", async () => {
   const { client, openPage } = await start({ secrets, webEdit: true });
-  await client.set('/ctl/access/app', accessFile({ write: ['/app/**'] }, 'app.one'), -1);
+  await client.set('/ctl/access/app', accessFile({ write: ['/app/**'] }, 'app.one'));
   await client.set('/private', 'x');
   const page = await openPage('app.one', { secret: secrets.rw });
   await page.set('/app/a', '');
@@ -152,7 +152,7 @@ test("a page's client counts towards the connections of its account", async () =
     ...JSON.parse(Buffer.from(accessFile({ read: ['/**'] }, 'app.one'))),
     limits: { connections: 2 },
   };
-  await client.set('/ctl/access/app', JSON.stringify(entry), -1);
+  await client.set('/ctl/access/app', JSON.stringify(entry));
   const headers = { ...bearer('app.one'), connection: 'close' };
   const tickets = [await takeTicket(headers), await takeTicket(headers), await takeTicket(headers)];
   const greet = async (ticket) => {

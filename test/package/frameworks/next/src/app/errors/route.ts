@@ -6,7 +6,7 @@ export async function GET() {
   const client = await getClient();
   const path = '/config/shop.yaml';
   return Response.json([
-    await client.set(path, '', 0).catch((error) => error instanceof ClusterError),
+    await client.set(path, '', { ifAbsent: true }).catch((error) => error instanceof ClusterError),
     await client.config(path, z.never()).catch((error) => error instanceof InvalidValueError),
   ]);
 }
