@@ -51,13 +51,9 @@ export const configLimits = {
   /** How long a survey waits for the programs: by default, and at most. A later one counts as silent. */
   configSurveyMs: 5000,
   configSurveyMsMax: 120_000,
-  /**
-   * The brief check of a write that is no document: how long it waits for the programs, for the other nodes, and
-   * in all. The write then goes ahead, unless a program has rejected it.
-   */
+  /** A brief survey, as the commands of 0.11.0 request: how long it waits for the programs, and for the other nodes. */
   configBriefWaitMs: 180,
   configBriefSurveyMs: 250,
-  configBriefCheckMs: 300,
   /** The surveys that a node runs at once for its clients, and with brief ones. A further one waits for its client's retry. */
   configSurveysMax: 32,
   configBriefSurveysMax: 64,

@@ -8,9 +8,7 @@ import {
   type ConfigSurvey,
   findObjection,
   formatPrograms,
-  isBriefQuery,
   listSurveyFindings,
-  programsAreReturning,
 } from '../../protocol/native/index.ts';
 import { directoryPrefix } from '../files/listing.ts';
 import { sleep } from '../sleep.ts';
@@ -98,26 +96,26 @@ export function formatShare({
 /** A node that is down adds up to 2.5 s to the wait for the programs, and the time in which its own programs move. */
 const surveyMarginMs = 3500 + limits.configSilentFailoverMs;
 
-/** Returns the programs that a query concerns. If it fails, calls `onFailure` and returns none. */
-export async function listPrograms(
+/** Like `surveyConfig`, but returns the error of a survey that fails. */
+export const surveyOrError = (
   client: Client,
   query: ConfigQuery,
-  onFailure?: (error: ClusterError) => void,
+): Promise<ConfigSurvey | ClusterError> =>
+  client.admin
+    .surveyConfig(query, { timeoutMs: query.waitMs + surveyMarginMs })
+    .catch((error: unknown) => {
+      if (error instanceof ClusterError) return error;
+      throw error;
+    });
+
+/** Returns the programs that follow a path at, above or below `directory`, or none if the survey fails. */
+export async function listPrograms(
+  client: Client,
+  directory: string,
 ): Promise<readonly ConfigProgram[]> {
-  const { admin } = client;
-  const timeoutMs = isBriefQuery(query) ? limits.configBriefCheckMs : query.waitMs + surveyMarginMs;
-  try {
-    const { programs, unchecked } = await admin.surveyConfig(query, { timeoutMs });
-    if (!isBriefQuery(query) || !unchecked.some(({ reason }) => reason === programsAreReturning))
-      return programs;
-    // With the shortest wait that is not brief, the node waits for its programs to return.
-    const waitMs = query.isOffer ? limits.configBriefWaitMs + 1 : 1;
-    return await listPrograms(client, { ...query, waitMs }, onFailure);
-  } catch (error) {
-    if (!(error instanceof ClusterError)) throw error;
-    onFailure?.(error);
-    return [];
-  }
+  // The list includes the programs that have no time to respond. With no wait at all, it would skip a slow node.
+  const survey = await surveyOrError(client, toStatusQuery([directory], 0, 1));
+  return survey instanceof ClusterError ? [] : survey.programs;
 }
 
 /** If `result` has no program, suggests a followed path in the same directory that `path` may be a mistake for. */
@@ -128,8 +126,7 @@ export async function suggestFollowedPath(
 ): Promise<string | null> {
   const parent = parentPath(path as Path);
   if (result.programs.length > 0 || parent === null) return null;
-  // The list includes the programs that have no time to respond.
-  const programs = await listPrograms(client, toStatusQuery([parent], 0, 1));
+  const programs = await listPrograms(client, parent);
   const toStem = (one: string): string =>
     baseName(one as Path)
       .replace(/(?<=.)\.[^.]*$/, '')

@@ -3,46 +3,50 @@ import { ClusterError, limits, TransactionSplitter } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import { ancestorPaths, type Path } from '../../core/paths/index.ts';
-import type { ConfigQuery, ConfigSurvey } from '../../protocol/native/index.ts';
+import {
+  type ConfigQuery,
+  type ConfigSurvey,
+  memberIsAway,
+  replicaIsAway,
+} from '../../protocol/native/index.ts';
 import { directoryPrefix, walkPrefix } from '../files/listing.ts';
-import { hasRejection, isSilent, listPrograms, toStatusQuery } from './programs.ts';
+import { hasRejection, isSilent, listPrograms, surveyOrError } from './programs.ts';
 
 type OfferedFile = ConfigQuery['files'][number];
 export type ReadBody<File> = (file: File) => Promise<OfferedFile['body']> | OfferedFile['body'];
 
 /** What the caller should know before it writes. */
 export type Finding =
-  | { readonly kind: 'rejected' | 'silent'; readonly survey: ConfigSurvey }
+  | { readonly kind: 'rejected'; readonly survey: ConfigSurvey }
+  /** A program has not responded, or a node that may have programs. */
+  | { readonly kind: 'silent'; readonly survey: ConfigSurvey }
   /** The change of the configuration at `followed` is too large for its programs to check. */
   | { readonly kind: 'unchecked'; readonly followed: string }
   /** The node gave no result, so no program has checked the change. */
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
-/**
- * Offers a change to the programs that follow its files, for as long as the caller takes findings. Most
- * files that are no documents have no such program, so their check is brief unless `isPatient` is set.
- */
+/** Offers a change to the programs that follow its files, for as long as the caller takes findings. */
 export async function* checkWrite<File extends { readonly path: string }>(
   client: Client,
   files: readonly File[],
   readBody: ReadBody<File>,
-  isPatient = false,
+  _isPatient?: true,
 ): AsyncGenerator<Finding> {
   const splitter = new TransactionSplitter<OfferedFile>();
   for (const file of files.filter(isDocument)) {
     const offered = { path: file.path, body: await readBody(file) };
     const share = { operationCount: 1, bytes: measure(offered) };
-    yield* offer(client, splitter.add(offered, share), true);
+    yield* offer(client, splitter.add(offered, share));
   }
-  yield* offer(client, splitter.takeBatch(), true);
+  yield* offer(client, splitter.takeBatch());
   const others = files.filter((file) => !isDocument(file));
   const whole = await readOffer(others, readBody);
-  if (whole !== null) return yield* offer(client, whole, isPatient);
+  if (whole !== null) return yield* offer(client, whole);
   for (const followed of await listFollowedPaths(client, findCommonDirectory(others))) {
     const own = others.filter(({ path }) => `${path}/`.startsWith(directoryPrefix(followed)));
     const part = await readOffer(own, readBody);
     if (part === null) yield { kind: 'unchecked', followed };
-    else yield* offer(client, part, isPatient);
+    else yield* offer(client, part);
   }
 }
 
@@ -51,7 +55,7 @@ export async function* checkRemoval(
   client: Client,
   paths: readonly string[],
   prefixes: readonly string[],
-  isPatient = false,
+  _isPatient?: true,
 ): AsyncGenerator<Finding> {
   const deleted = new Set(await selectFiles(client, paths));
   for (const prefix of prefixes) {
@@ -62,26 +66,21 @@ export async function* checkRemoval(
     client,
     Array.from(deleted, (path) => ({ path })),
     () => null,
-    isPatient,
   );
 }
 
-async function* offer(
-  client: Client,
-  files: readonly OfferedFile[],
-  isPatient: boolean,
-): AsyncGenerator<Finding> {
+async function* offer(client: Client, files: readonly OfferedFile[]): AsyncGenerator<Finding> {
   if (files.length === 0) return;
-  const waitMs = isPatient ? limits.configSurveyMs : limits.configBriefWaitMs;
-  const query = { files, isOffer: true, revision: client.floor, waitMs };
-  const failures: Finding[] = [];
-  const programs = await listPrograms(client, query, (error) =>
-    failures.push({ kind: 'failed', error }),
+  const query = { files, isOffer: true, revision: client.floor, waitMs: limits.configSurveyMs };
+  const result = await surveyOrError(client, query);
+  if (result instanceof ClusterError) return yield { kind: 'failed', error: result };
+  const { programs } = result;
+  const unchecked = result.unchecked.filter(
+    ({ reason }) => reason !== memberIsAway && reason !== replicaIsAway,
   );
-  yield* failures;
-  const survey = { programs, unchecked: [] };
+  const survey = { programs, unchecked };
   if (hasRejection(survey)) yield { kind: 'rejected', survey };
-  else if (programs.some(isSilent)) yield { kind: 'silent', survey };
+  else if (unchecked.length > 0 || programs.some(isSilent)) yield { kind: 'silent', survey };
 }
 
 /** A tree may be too large to list, whereas its configurations are small. */
@@ -137,12 +136,7 @@ function findCommonDirectory(files: readonly { readonly path: string }[]): strin
  * batches and may always be deleted, so it is left out.
  */
 async function listFollowedPaths(client: Client, directory: string): Promise<string[]> {
-  let isLate = false;
-  const brief = await listPrograms(client, toStatusQuery([directory], 0, 0), ({ code }) => {
-    isLate = code === 'ERR_TIMEOUT';
-  });
-  // A busy machine must not let a large change through. Any wait makes the query patient.
-  const programs = isLate ? await listPrograms(client, toStatusQuery([directory], 0, 1)) : brief;
+  const programs = await listPrograms(client, directory);
   return [...new Set(programs.map(({ path }) => path))].filter((path) => !path.includes('*'));
 }
 

@@ -81,6 +81,12 @@ export type ConfigSurvey = {
 /** The `reason` of an unchecked node in a brief survey. Any other survey waits for these programs. */
 export const programsAreReturning = 'its programs may not have reconnected yet';
 
+/** The `reason` of a member that has exited or lost its link, once its programs have had time to move. */
+export const memberIsAway = 'it does not respond, and its programs have had time to move';
+
+export const replicaIsAway =
+  'this replica is not connected; "doozer status" shows how to dismiss it if it is gone';
+
 /** What a program has made of the stored configuration. */
 export type ConfigState = {
   readonly revision: number;

@@ -16,7 +16,9 @@ export type {
 export {
   isBriefQuery,
   measureUnread,
+  memberIsAway,
   programsAreReturning,
+  replicaIsAway,
   sizeOfConfigFiles,
   sizeOfConfigProgram,
 } from './config.ts';

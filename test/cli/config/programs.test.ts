@@ -339,7 +339,7 @@ test('a node that cannot be asked is named, and the status says that the result 
   expect(status).toBe(3);
 });
 
-test('a stopped node does not hide a rejection from the brief check @slow', async () => {
+test('a stopped node does not hide a rejection from the check @slow', async () => {
   await operator.set('/brief/workers', '4');
   await follow('/brief', workers, { node: 1 });
   await daemons[2].stop();

@@ -1,6 +1,6 @@
 // Refuses a write, or warns, for what the programs that follow its files have found.
 
-import { limits } from '../../../base/index.ts';
+import { escapeControls, limits } from '../../../base/index.ts';
 import { formatFindings, isSilent } from '../../../operations/config/programs.ts';
 import {
   checkRemoval,
@@ -8,15 +8,19 @@ import {
   type Finding,
   type ReadBody,
 } from '../../../operations/config/write-check.ts';
-import { findObjection, formatPrograms } from '../../../protocol/native/index.ts';
+import {
+  type ConfigSurvey,
+  findObjection,
+  formatPrograms,
+} from '../../../protocol/native/index.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 type CheckOptions = {
   /** Completes "To write it anyway, ". */
   readonly remedy?: string;
-  /** Gives the programs of a directory as much time as those of a document. */
-  readonly isPatient?: boolean;
+  /** Has no effect, since every check waits. */
+  readonly isPatient?: true;
 };
 
 /**
@@ -28,10 +32,10 @@ export async function checkWithPrograms<File extends { readonly path: string }>(
   context: CommandContext,
   files: readonly File[],
   readBody: ReadBody<File>,
-  { isPatient, remedy }: CheckOptions = {},
+  { remedy }: CheckOptions = {},
 ): Promise<void> {
   if (context.lifts('rejected') || files.length === 0) return;
-  for await (const finding of checkWrite(await context.connect(), files, readBody, isPatient))
+  for await (const finding of checkWrite(await context.connect(), files, readBody))
     report(context, finding, remedy, files.length === 1);
 }
 
@@ -48,8 +52,14 @@ export async function checkDeletion(
 
 const statusAdvice = '"doozer config status" shows what';
 
+function formatSilent({ programs, unchecked }: ConfigSurvey): string {
+  const silent = programs.filter(isSilent);
+  const nodes = unchecked.map(({ node }) => `any programs on the node ${escapeControls(node)}`);
+  return [...(silent.length > 0 ? [formatPrograms(silent)] : []), ...nodes].join(' and ');
+}
+
 function report(
-  { lifts, optionFor, printNotice, terminal }: CommandContext,
+  { lifts, optionFor, printNotice }: CommandContext,
   finding: Finding,
   remedy = `add ${optionFor('rejected')}`,
   isOneFile = false,
@@ -69,11 +79,11 @@ function report(
       );
     case 'silent':
       return printNotice(
-        `doozer: warning: not checked by ${formatPrograms(finding.survey.programs.filter(isSilent))}, which did not respond in time; ${statusAdvice} the programs use`,
+        `doozer: warning: not checked by ${formatSilent(finding.survey)}, which did not respond in time; ${statusAdvice} the programs use`,
       );
     case 'failed':
-      // Most files have no program, so a script on a busy machine would print this for nothing.
-      if (finding.error.code === 'ERR_TIMEOUT' && terminal.isOutputTty)
+      // The write reports any other error itself.
+      if (finding.error.code === 'ERR_TIMEOUT' || finding.error.code === 'ERR_OVERLOADED')
         printNotice(
           `doozer: warning: the node did not respond in time, so no running program has checked the change; ${statusAdvice} they use`,
         );

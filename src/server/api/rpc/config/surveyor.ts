@@ -10,10 +10,12 @@ import {
   type ConfigSurvey,
   findObjection,
   isBriefQuery,
+  memberIsAway,
+  replicaIsAway,
   sizeOfConfigFiles,
   sizeOfConfigProgram,
 } from '../../../../protocol/native/index.ts';
-import type { NodeHandle } from '../../../node/index.ts';
+import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
 import type { ReplicaByConnection } from '../common/feed-readers.ts';
@@ -38,9 +40,6 @@ const leaseHopMs = 150;
 /** In a brief survey, each level of replicas has this much less time than the one before it. */
 const briefHopMs = 20;
 
-const missingReplica =
-  'this replica is not connected; "doozer status" shows how to dismiss it if it is gone';
-
 const noResponse = 'it does not respond';
 
 const verdictOrder = { rejects: 0, silent: 1, accepts: 2 } as const;
@@ -48,6 +47,8 @@ const verdictOrder = { rejects: 0, silent: 1, accepts: 2 } as const;
 export class ConfigSurveyor {
   readonly #deps: SurveyorDeps;
   #openCount = 0;
+  /** The nodes that were still away after a survey had waited for their programs, and have not been seen since. */
+  readonly #awaySinceMsByAddress = new Map<string, number>();
 
   constructor(deps: SurveyorDeps) {
     this.#deps = deps;
@@ -106,44 +107,77 @@ export class ConfigSurveyor {
 
   /** The programs of a node that has just failed are on no node, so the others are queried again once they have moved. */
   async #surveyCluster(query: ConfigQuery): Promise<ConfigSurvey> {
-    const { clock, node } = this.#deps;
-    const { peers, raft } = node.status();
-    const members = [...raft.membership.addresses];
-    const others = members.filter(([id]) => id !== node.id).map(([, address]) => address);
-    const surveyAll = async (skipped: readonly string[]): Promise<ConfigSurvey> => {
-      const hops = limits.configSurveyHopsMax;
-      const [own, rest] = await Promise.all([
-        this.#surveyBranch(query, hops),
-        Promise.all(
-          others.map(async (address) =>
-            skipped.includes(address)
-              ? skip(address, noResponse)
-              : this.#passOn(address, query, hops),
-          ),
-        ),
-      ]);
-      if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
-      const survey = this.#merge([...own, ...rest]);
-      const reached = new Set(survey.replicas);
-      const missing = listExpectedReplicas(node.view())
-        .filter(({ address, id }) => id !== node.id && !reached.has(address))
-        .map(({ address }) => ({ node: address, reason: missingReplica }));
-      return { ...survey, unchecked: [...survey.unchecked, ...missing] };
-    };
-    const first = await surveyAll([]);
-    const failed = first.unchecked
-      .filter(({ reason }) => reason === noResponse || reason === missingReplica)
-      .map((one) => one.node);
-    if (failed.length === 0 || query.isForLeases || isBriefQuery(query)) return first;
-    if (findObjection(first) !== null) return first;
-    const unlinked = failed.filter(
-      (address) =>
-        !peers.some((peer) => peer.address === address && peer.isLinked) &&
-        !first.replicas?.includes(address),
+    const { clock } = this.#deps;
+    if (query.isForLeases || isBriefQuery(query)) return this.#surveyAll(query, []);
+    const first = await this.#surveyAll(query, this.#listLongAwayMembers());
+    const failed = listFailed(first);
+    const away = this.#awaySinceMsByAddress;
+    for (const address of away.keys()) if (!failed.includes(address)) away.delete(address);
+    const recent = first.unchecked
+      .filter(
+        ({ node, reason }) =>
+          reason === noResponse || (reason === replicaIsAway && !away.has(node)),
+      )
+      .map(({ node }) => node);
+    if (recent.length === 0 || findObjection(first) !== null) return first;
+    const { peers } = this.#deps.node.status();
+    const isConnected = (address: string): boolean =>
+      peers.some((peer) => peer.address === address && peer.isLinked) ||
+      first.replicas?.includes(address) === true;
+    const unlinked = this.#listUnlinkedPeers().map(({ address }) => address);
+    await pause(
+      clock,
+      recent.some(isConnected) ? limits.configSilentFailoverMs : limits.configFailoverMs,
     );
-    const areAllUnlinked = unlinked.length === failed.length;
-    await pause(clock, areAllUnlinked ? limits.configFailoverMs : limits.configSilentFailoverMs);
-    return surveyAll(unlinked);
+    const stopped = this.#listUnlinkedPeers()
+      .filter(({ address, isRestarting }) => isRestarting || unlinked.includes(address))
+      .map(({ address }) => address)
+      .filter((address) => failed.includes(address));
+    const second = await this.#surveyAll(query, stopped);
+    for (const address of listFailed(second))
+      if (failed.includes(address)) away.set(address, clock.now());
+    return second;
+  }
+
+  /** A replica has no links, so it cannot tell which members are down. */
+  #listUnlinkedPeers(): NodeStatus['peers'] {
+    const { peers, replica } = this.#deps.node.status();
+    return replica ? [] : peers.filter(({ isLinked }) => !isLinked);
+  }
+
+  #listLongAwayMembers(): string[] {
+    if (this.#awaySinceMsByAddress.size === 0) return [];
+    const nowMs = this.#deps.clock.now();
+    return this.#listUnlinkedPeers()
+      .filter(({ address, silentMs }) => {
+        const sinceMs = this.#awaySinceMsByAddress.get(address);
+        return sinceMs !== undefined && (silentMs ?? Number.POSITIVE_INFINITY) >= nowMs - sinceMs;
+      })
+      .map(({ address }) => address);
+  }
+
+  async #surveyAll(query: ConfigQuery, awayMembers: readonly string[]): Promise<ConfigSurvey> {
+    const { node } = this.#deps;
+    const members = [...node.status().raft.membership.addresses];
+    const others = members.filter(([id]) => id !== node.id).map(([, address]) => address);
+    const hops = limits.configSurveyHopsMax;
+    const [own, rest] = await Promise.all([
+      this.#surveyBranch(query, hops),
+      Promise.all(
+        others.map(async (address) =>
+          awayMembers.includes(address)
+            ? skip(address, memberIsAway)
+            : this.#passOn(address, query, hops),
+        ),
+      ),
+    ]);
+    if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
+    const survey = this.#merge([...own, ...rest]);
+    const reached = new Set(survey.replicas);
+    const missing = listExpectedReplicas(node.view())
+      .filter(({ address, id }) => id !== node.id && !reached.has(address))
+      .map(({ address }) => ({ node: address, reason: replicaIsAway }));
+    return { ...survey, unchecked: [...survey.unchecked, ...missing] };
   }
 
   async #surveyBranch(query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey[]> {
@@ -210,6 +244,11 @@ const skip = (node: string, reason: string): ConfigSurvey => ({
   programs: [],
   unchecked: [{ node, reason }],
 });
+
+const listFailed = ({ unchecked }: ConfigSurvey): string[] =>
+  unchecked
+    .filter(({ reason }) => [noResponse, memberIsAway, replicaIsAway].includes(reason))
+    .map(({ node }) => node);
 
 function describeFailure({ code, message }: ClusterError): string {
   return code === 'ERR_UNREACHABLE' || code === 'ERR_TIMEOUT' ? noResponse : message.slice(0, 200);

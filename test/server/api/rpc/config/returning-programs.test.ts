@@ -1,8 +1,7 @@
 // A survey while programs are on their way to a node.
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterError, limits, utf8 } from '../../../../../src/base/index.ts';
-import { listPrograms } from '../../../../../src/operations/config/programs.ts';
-import { programsAreReturning } from '../../../../../src/protocol/native/index.ts';
+import { memberIsAway, programsAreReturning } from '../../../../../src/protocol/native/index.ts';
 import { ConfigFollowers } from '../../../../../src/server/api/rpc/config/followers.ts';
 import { ConfigSurveyor } from '../../../../../src/server/api/rpc/config/surveyor.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
@@ -34,10 +33,65 @@ test('a node that expects programs waits for them, or says that a brief survey i
   expect(await survey).toEqual({ programs: [program], unchecked: [] });
 });
 
-test('the brief check of a command then waits too', async () => {
-  const surveyConfig = async ({ waitMs }) =>
-    waitMs === brief.waitMs ? early : { programs: [program], unchecked: [] };
-  expect(await listPrograms({ admin: { surveyConfig } }, brief)).toEqual([program]);
+/** A node whose only other member has `program`, and responds while `other.isUp`. */
+function createPair() {
+  const clock = new FakeClock();
+  const other = { address: 'other', isLinked: true, isUp: false, silentMs: null };
+  const addresses = new Map([
+    ['A', 'own'],
+    ['B', 'other'],
+  ]);
+  const surveyor = new ConfigSurveyor({
+    clock,
+    node: {
+      id: 'A',
+      status: () => ({ peers: [other], raft: { membership: { addresses } } }),
+      view: () => new FakeNode().view(),
+    },
+    nodeInfo: {
+      address: () => 'own',
+      surveyNode: async () => {
+        if (other.isUp) return { programs: [program], unchecked: [] };
+        throw new ClusterError('ERR_UNREACHABLE', '');
+      },
+    },
+    replicas: new Map(),
+    followers: { probe: async () => ({ programs: [], unchecked: [] }) },
+  });
+  /** Returns a function that returns the result so far. */
+  async function start() {
+    let result = null;
+    const client = { getRefusal: () => null, getWriteRefusal: () => null, scope: null };
+    void surveyor.survey(client, query).then((survey) => (result = survey));
+    await clock.quiet();
+    return () => result;
+  }
+  return { clock, other, start };
+}
+
+test('a survey waits for a member that has paused', async () => {
+  const { clock, other, start } = createPair();
+  const result = await start();
+  await clock.advance(2000);
+  other.isUp = true;
+  await clock.advance(limits.configSilentFailoverMs);
+  expect(result()).toEqual({ programs: [program], unchecked: [] });
+});
+
+test('a member that stays away delays one survey, until it has returned', async () => {
+  const { clock, other, start } = createPair();
+  const first = await start();
+  other.isLinked = false;
+  await clock.advance(limits.configSilentFailoverMs);
+  expect(first().unchecked).toEqual([{ node: 'other', reason: 'it does not respond' }]);
+  expect((await start())().unchecked).toEqual([{ node: 'other', reason: memberIsAway }]);
+  Object.assign(other, { isLinked: true, isUp: true });
+  expect((await start())()).toEqual({ programs: [program], unchecked: [] });
+  Object.assign(other, { isLinked: false, isUp: false });
+  const afterExit = await start();
+  expect(afterExit()).toBeNull();
+  await clock.advance(limits.configFailoverMs);
+  expect(afterExit().unchecked).toEqual([{ node: 'other', reason: memberIsAway }]);
 });
 
 test.each([
