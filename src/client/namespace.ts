@@ -208,7 +208,8 @@ export class Namespace {
    * Returns a view of the directory `prefix`, in which `/a` stands for `prefix/a`. Paths in results
    * are relative to it too. It shares the client's connection, and is not a security boundary.
    *
-   * @throws ERR_BAD_PATH.
+   * @throws ERR_BAD_PATH, also if an empty variable may have produced `prefix`: it ends in a slash, or is `/` in
+   * another namespace.
    *
    * @example
    * const shop = client.namespace('/apps/shop');
@@ -411,8 +412,8 @@ export class Namespace {
    * deleted in several steps, and files that are written meanwhile are kept. Files below `/ctl` are
    * never deleted. `timeoutMs` applies to each request.
    *
-   * @throws ERR_BAD_PATH if an empty variable may have produced the path: it ends in a slash, is `/` in
-   * a namespace whose prefix does, or is `/` without `unchangedSince`. The errors of `walk` and
+   * @throws ERR_BAD_PATH if an empty variable may have produced the path: it ends in a slash, or is `/`
+   * without `unchangedSince`. The errors of `walk` and
    * `transact`, with an unknown effect if some files were deleted.
    */
   async deleteTree(path: string, options: Guarded<DeleteTreeOptions> = {}): Promise<number> {
@@ -423,8 +424,8 @@ export class Namespace {
     const captured = captureOptions(options, deleteTreeRules);
     const unchangedSince = parseUnchangedSince(options);
     checkString(path, 'path');
-    const absolute = this.#prefix.prependToDeletion(path);
-    if (path === '/' && captured.unchangedSince === undefined && !/.\/$/.test(absolute))
+    const absolute = this.#prefix.prependToDirectory(path);
+    if (path === '/' && captured.unchangedSince === undefined)
       throw rootDeletionError(absolute);
     return this.#requests.pendingWork.track(() =>
       deleteTree(this.#components, absolute, { ...captured, unchangedSince }),

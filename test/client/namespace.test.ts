@@ -6,7 +6,7 @@ const pathsOf = (files) => files.map(({ path }) => path);
 
 test('prefixes the paths of reads and writes, and strips those of results', async () => {
   const { client, world } = begin();
-  const app = client.namespace('/apps/').namespace('/shop');
+  const app = client.namespace('/apps').namespace('/shop');
   world.cluster.set('/apps/shopping', 'sibling');
   const revision = await app.set('/a/b', 'one');
   await app.set('/a/b', 'two', { ifRevision: revision });
@@ -73,4 +73,17 @@ test('rejects paths that would leave the namespace or replace its directory', as
   expect(world.cluster.paths('/app')).toEqual([]);
   for (const prefix of ['', 'app', '/a*', '/a//b'])
     expect(() => client.namespace(prefix)).toThrow('not a valid path');
+});
+
+test('rejects a prefix that an empty variable may have produced', async () => {
+  const { client } = begin();
+  await client.set('/tenants/ada/plan', 'free');
+  const tenants = client.namespace('/').namespace('/tenants');
+  for (const open of [
+    (id) => client.namespace(`/tenants/${id}`),
+    (id) => tenants.namespace(`/${id}`),
+  ]) {
+    expect(() => open('')).toThrow(expect.objectContaining({ code: 'ERR_BAD_PATH' }));
+    expect((await open('ada').get('/plan')).text()).toBe('free');
+  }
 });

@@ -6,22 +6,22 @@ import type { Branches, Compare } from './transaction.ts';
 export class PathPrefix {
   /** The namespace's directory, or the empty string for the whole tree. */
   readonly #directory: string;
-  /** The prefix was given with a trailing slash, as `/tenants/${id}` is for an empty id. */
-  readonly #hadTrailingSlash: boolean;
 
-  constructor(directory = '', endsInEmptyName = false) {
+  constructor(directory = '') {
     this.#directory = directory;
-    this.#hadTrailingSlash = endsInEmptyName;
   }
 
-  /** Returns the prefix of a nested namespace. A trailing slash is optional. */
+  /** Returns the prefix of a nested namespace. @throws ERR_BAD_PATH. */
   nest(directory: string): PathPrefix {
-    const path = directory.replace(/(?<=.)\/$/, '');
-    if (parsePath(path) === null) throw badPathError(directory, pathSyntaxHint);
-    return new PathPrefix(
-      path === '/' ? this.#directory : this.#directory + path,
-      directory.endsWith('/'),
-    );
+    if (directory === '/' && this.#directory === '') return this;
+    // With an empty id, `/tenants/${id}` would give access to every tenant.
+    if (/(?:^|[^/])\/$/.test(directory)) {
+      const remedy = directory === '/' ? 'use the outer namespace' : 'omit the last slash';
+      const reason = 'it ends in an empty name, as when a variable is not set';
+      throw badPathError(directory, `${reason}. If you mean all of it, ${remedy}`);
+    }
+    if (parsePath(directory) === null) throw badPathError(directory, pathSyntaxHint);
+    return new PathPrefix(this.#directory + directory);
   }
 
   /** Prefixes a path or glob. A relative one is rejected, because it would name a sibling of the namespace. */
@@ -34,11 +34,6 @@ export class PathPrefix {
   /** Like `add`, but `/` stands for the namespace's own directory. */
   prependToDirectory(path: string): string {
     return path === '/' && this.#directory !== '' ? this.#directory : this.prepend(path);
-  }
-
-  /** Like `prependToDirectory`, but keeps the trailing slash of the namespace's prefix. */
-  prependToDeletion(path: string): string {
-    return this.#hadTrailingSlash ? this.prepend(path) : this.prependToDirectory(path);
   }
 
   prependToTransaction(branches: Branches): Branches {

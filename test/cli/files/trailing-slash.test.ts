@@ -36,7 +36,7 @@ describe.each([
   ],
   [
     'deleteTree in a namespace',
-    () => client().namespace('/apps/').deleteTree('/', { unchangedSince: -1 }),
+    async () => client().namespace('/apps/').deleteTree('/', { unchangedSince: -1 }),
     () => client().namespace('/apps').deleteTree('/', { unchangedSince: -1 }),
   ],
   [
