@@ -586,7 +586,8 @@ export class Namespace {
    *
    * @throws ERR_CANCELLED if the signal is aborted; ERR_LOCK_LOST if the cluster was unreachable
    * for the length of the lease, or the waiter's file was deleted; ERR_BAD_ARGUMENT if the function of
-   * `withLock` on the same path awaits this call, because locks are not reentrant; the errors of `grant`
+   * `withLock` on the same path awaits this call, because locks are not reentrant, or if `path` has a numbered file
+   * without a lease; the errors of `grant`
    * and `createNumbered`.
    */
   async lock(path: string, options: LockOptions = {}): Promise<Lock> {

@@ -80,6 +80,8 @@ describe('the holders of a lock', () => {
   const permit: Join = (path, body) => client.semaphore(path, 3, options(body));
   const candidate: Join = (path, body) => client.campaign(path, body, { signal: waiting.signal });
   const unleased: Join = (path, body) => client.createNumbered(`${path}/`, body);
+  const leased: Join = async (path, body) =>
+    client.createNumbered(`${path}/`, body, { lease: await client.grant(600_000) });
   const http: Join = (path, body) => send('PUT', `${node.address}/v1/tree${path}?length=9m`, body);
   const etcd =
     (id: number, name = id.toString(16)): Join =>
@@ -96,7 +98,7 @@ describe('the holders of a lock', () => {
     ['an election', '/election/boss', [candidate], [candidate]],
     ['a lock taken over HTTP', '/lock/curl', [http], []],
     ['an etcd lock, whose oldest key holds', '/etcd/m', [etcd(255)], [etcd(16)], [etcd(17, 'abc')]],
-    ['a file without a lease before a waiter', '/app/stuck', [unleased], [plain]],
+    ['a file without a lease before a waiter', '/app/stuck', [unleased], [leased]],
     ['a file without a lease below /lock', '/lock/stuck', [unleased], []],
     ['a queue of jobs', '/app/jobs', [], [], [unleased, unleased]],
   ];

@@ -14,6 +14,7 @@ import {
   QueueEntry,
 } from './queue.ts';
 import {
+  checkOwners,
   childPath,
   findPredecessor,
   isQueueEntry,
@@ -55,6 +56,7 @@ export async function tryLock(
   const { signal } = options;
   // Read first, because joining the queue would make the next client wait for this entry.
   const { files } = await readQueueHead(client, directory, signal ? { signal } : {});
+  checkOwners(files);
   if (files.length > 0) return null;
   const entry = await tryJoinQueue(client, directory, options);
   if (!(entry instanceof QueueEntry)) return null;
@@ -115,6 +117,7 @@ export async function acquireReadWriteLock(
       const { at: seenAtRevision, files } = await readQueueHead(client, queue, bounds);
       const [first] = files;
       if (first === undefined || first.path >= position) continue;
+      checkOwners([first]);
       const last = (await findPredecessor(client, position, bounds)) ?? {
         path: first.path,
         seenAtRevision,
@@ -175,6 +178,7 @@ export async function acquirePermit(
     for (;;) {
       const { at: afterRevision, files } = await readEntries(client, glob, headLength, bounds);
       const position = files.findIndex(({ path }) => path >= entry.path);
+      checkOwners(position < 0 ? files : files.slice(0, position));
       if (position >= permits) {
         const earlier = new Set(files.slice(0, position).map(({ path }) => path));
         const isRelevant = (event: Event): boolean =>

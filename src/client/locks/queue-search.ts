@@ -1,5 +1,5 @@
 // Finds entries in the queue of a lock or election with a few small reads, however long the queue is.
-import { ClusterError, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, isExpiry, noLease, truncateForMessage } from '../../base/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
 import type { CallOptions, ListOptions, ReadOptions } from '../common/index.ts';
 import type { PathPrefix } from '../data/index.ts';
@@ -31,6 +31,19 @@ const nameDigits = 16;
 const sequenceName = /\/[0-9]{16}$/;
 
 export const isQueueEntry = ({ path }: QueueFile): boolean => sequenceName.test(path);
+
+/** Returns false for a data file, as from `createNumbered`. Every client queues with a lease. */
+export const hasOwner = ({ lease }: FileContent): boolean => lease !== noLease && !isExpiry(lease);
+
+/** @throws ERR_BAD_ARGUMENT if no client will release one of the entries that a caller would wait for. */
+export function checkOwners(entries: readonly QueueFile[]): void {
+  const { path } = entries.find((entry) => !hasOwner(entry)) ?? {};
+  if (path === undefined) return;
+  throw new ClusterError(
+    'ERR_BAD_ARGUMENT',
+    `Cannot wait for "${path}": it is a numbered file without a lease, so it will never be released; give the lock a directory of its own, or delete the file if it is unused`,
+  );
+}
 
 /** Reads the first few matches of `glob`, linearizably. */
 export async function readFirstPage(
@@ -107,7 +120,9 @@ export async function findPredecessor(
     const earlier = files.filter((file) => file.path < path);
     if (!more || earlier.length < files.length || prefix.length === path.length) {
       const last = earlier.filter(isQueueEntry).at(-1);
-      return last === undefined ? null : { path: last.path, seenAtRevision };
+      if (last === undefined) return null;
+      checkOwners([last]);
+      return { path: last.path, seenAtRevision };
     }
     for (let digit = highest; digit >= 0; digit--) {
       const found = await findLastWithPrefix(`${prefix}${digit}`, 9);

@@ -10,7 +10,14 @@ import { isRetryable } from '../transport/index.ts';
 import type { Enqueued, EnqueueOptions, JoinLimiter } from './enqueuer.ts';
 import { LazySignal } from './lazy-signal.ts';
 import { HeldLease, mayBeReissued } from './lease.ts';
-import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
+import {
+  checkOwners,
+  childPath,
+  findPredecessor,
+  hasOwner,
+  readQueueHead,
+  type SeenEntry,
+} from './queue-search.ts';
 import type { QueueBounds } from './queue-timeout.ts';
 import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.ts';
 
@@ -112,6 +119,8 @@ export type QueueBlocker = {
   readonly isRelevant: (event: Event) => boolean;
   /** Set if it can also end without such an event: the time after which to check again. */
   readonly recheckMs?: number;
+  /** Set if only the path of the file is known, so that it may be a data file. */
+  readonly isUnread?: true;
 };
 
 /** Returns `null` if the entry need not wait, and `missing` if its file no longer exists. */
@@ -238,10 +247,13 @@ export class QueueEntry implements Lock {
     const entry = new QueueEntry(client, directory, file, lease, true);
     if (predecessorRevision === 0) entry.#initialBlocker = null;
     else if (predecessorRevision !== null)
-      entry.#initialBlocker = blockUntilDeleted({
-        path: sequencePath(prefix, predecessorRevision),
-        seenAtRevision: revision,
-      });
+      entry.#initialBlocker = {
+        ...blockUntilDeleted({
+          path: sequencePath(prefix, predecessorRevision),
+          seenAtRevision: revision,
+        }),
+        isUnread: true,
+      };
     return entry;
   }
 
@@ -430,6 +442,7 @@ export class QueueEntry implements Lock {
       more,
     } = await readQueueHead(this.#client, this.#directory, options);
     const earlier = files.filter(({ path }) => path < this.path);
+    checkOwners(earlier);
     const last = earlier.at(-1);
     const predecessor = last === undefined ? null : { path: last.path, seenAtRevision };
     const next = files[earlier.length];
@@ -540,14 +553,21 @@ export const blockUntilDeleted = ({ path, seenAtRevision }: SeenEntry): QueueBlo
 
 async function waitForBlocker(
   client: QueueClient,
-  { afterRevision, glob, isRelevant, recheckMs }: QueueBlocker,
+  { afterRevision, glob, isRelevant, isUnread, recheckMs }: QueueBlocker,
   signal: AbortSignal,
 ): Promise<unknown> {
   const from = afterRevision + 1;
-  if (recheckMs === undefined) return waitForEvent(client, glob, { from, signal }, isRelevant);
+  if (recheckMs === undefined && !isUnread)
+    return waitForEvent(client, glob, { from, signal }, isRelevant);
   const recheck = new AbortController();
   forwardAbort(recheck, signal);
-  const timer = client.clock.after(recheckMs, () => recheck.abort());
+  const end = (): void => recheck.abort();
+  const endUnlessOwned = (): void => {
+    const read = client.read(glob, { local: true, signal: recheck.signal });
+    read.then(({ file }) => file === null || hasOwner(file) || end(), end);
+  };
+  // Most waits are over before the read, and so do not pay for it.
+  const timer = client.clock.after(recheckMs ?? watchDelayMs, isUnread ? endUnlessOwned : end);
   try {
     return await waitForEvent(client, glob, { from, signal: recheck.signal }, isRelevant);
   } finally {

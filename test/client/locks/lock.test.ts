@@ -17,6 +17,12 @@ beforeEach(() => {
 
 const settle = (): Promise<void> => world.settle();
 
+const grantLease = () => cluster.do({ kind: 'grant', lengthMs: 600_000, window: 0 }).lease;
+
+/** Writes the entry of another client. */
+const setEntry = (path, lease) =>
+  cluster.do({ kind: 'set', path, body: new Uint8Array(), guard: -1, lease });
+
 /** Starts waiting for the lock and returns the outcome so far. */
 async function waiter(options: LockOptions = {}, client = world.client()) {
   const outcome = outcomeOf(client.lock('/l', options));
@@ -130,6 +136,27 @@ describe('a lock', () => {
     cluster.set('/l/00000000000000001');
     cluster.set('/l/deeper/0000000000000001');
     expect((await waiter()).held().isLost).toBe(false);
+  });
+
+  it.each([
+    ['withLock', '/l/', (client) => client.withLock('/l', () => 'held')],
+    ['tryLock', '/l/', (client) => client.tryLock('/l')],
+    ['readLock', '/l/write/', (client) => client.readLock('/l')],
+    ['semaphore', '/l/', (client) => client.semaphore('/l', 1)],
+    ['campaign', '/l/', (client) => client.campaign('/l', '')],
+  ])('%s names a numbered data file instead of waiting for it', async (_, prefix, acquire) => {
+    const client = world.client();
+    for (const options of [{}, { ttl: '7d' }]) {
+      const { path } = await client.createNumbered(prefix, 'order', options);
+      expect(await world.outcomeAfter(1000, acquire(client))).toMatchObject({
+        code: 'ERR_BAD_ARGUMENT',
+        message: expect.stringContaining(path),
+      });
+      expect(cluster.paths('/l')).toEqual([path]);
+      await client.delete(path);
+    }
+    await client.createNumbered('/l/orders/', 'order');
+    expect(await acquire(client)).toBeTruthy();
   });
 
   it('is not granted if the lease expired during the read', async () => {
@@ -327,7 +354,7 @@ describe('tryLock', () => {
   });
 
   it('yields to a client that joined between its read and its write', async () => {
-    whenNext('enqueue', () => cluster.set('/l/0000000000000000'));
+    whenNext('enqueue', () => setEntry('/l/0000000000000000', grantLease()));
     expect(await world.client().tryLock('/l')).toBeNull();
     expect(cluster.paths('/l')).toEqual(['/l/0000000000000000']);
   });
@@ -336,10 +363,12 @@ describe('tryLock', () => {
 describe('a long queue', () => {
   /** Entries of other clients, `gap` revisions apart. */
   function fill(count: number, gap = 1): string[] {
-    return Array.from({ length: count }, () => {
+    let lease = 0;
+    return Array.from({ length: count }, (_, n) => {
+      if (n % 500 === 0) lease = grantLease();
       for (let i = 1; i < gap; i++) cluster.nop();
       const path = `/l/${String(cluster.revision + 1).padStart(16, '0')}`;
-      cluster.set(path);
+      setEntry(path, lease);
       return path;
     });
   }
