@@ -263,13 +263,13 @@ test('a YAML key keeps its spelling, although it looks like a number', async () 
   expect(value).toEqual({ '1.10': 'newer', '1.1': 'old', '007': 'bond', null: 'none' });
 });
 
-test('a YAML key that programs look up by value keeps that name', async () => {
+test('a YAML key in hexadecimal, or for a boolean, keeps its spelling', async () => {
   const text = '200: a\nTrue: b\n0x1F: c\n0o17: d\n.inf: e\n1.5: f\n';
   await run('config apply /values.yaml', text);
-  expect((await run('config set /values.yaml ["31"] z')).status).toBe(0);
+  expect((await run('config set /values.yaml 0x1F z')).status).toBe(0);
   expect(await readText('/values.yaml')).toBe(text.replace(': c', ': z'));
   const { value } = await follow('/values.yaml', z.any());
-  expect(value).toEqual({ 200: 'a', true: 'b', 31: 'z', 15: 'd', Infinity: 'e', 1.5: 'f' });
+  expect(value).toEqual({ 200: 'a', True: 'b', '0x1F': 'z', '0o17': 'd', '.inf': 'e', 1.5: 'f' });
 });
 
 test('a YAML key with two readings is found by either', async () => {

@@ -84,11 +84,6 @@ export const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
 export const isBlank = ({ contents }: Document): boolean =>
   contents === null || (isScalar(contents) && contents.range?.[0] === contents.range?.[1]);
 
-/**
- * Returns a key as it is written, because its value would turn `1.10` into "1.1". Programs look up
- * `True`, `0x1F`, `0o17` and `.inf` by value.
- */
+/** Returns a key as it is written, because its value would turn `1.10` into "1.1" and `0x1F` into "31". */
 export const readKeyName = ({ source = '', value }: Scalar): string =>
-  typeof value === 'string' || typeof value === 'boolean' || /^0[xo]|^[-+]?\.inf$/i.test(source)
-    ? String(value)
-    : source;
+  typeof value === 'string' ? value : source;
