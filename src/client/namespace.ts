@@ -20,7 +20,6 @@ import {
   deleteTreeRules,
   estimateWriteSize,
   grantRules,
-  leaseRules,
   listRules,
   loopRules,
   parseTtlOptions,
@@ -349,34 +348,35 @@ export class Namespace {
   /**
    * Reads the file at `path`, writes the body that `updater` returns, and starts again if another
    * client wrote in between. Returns the new file. If `updater` returns `null`, the file is deleted.
-   * The file keeps its expiry or lease unless you pass a lease, and an unchanged file is not written.
-   * A file that this call creates does not expire, even if an earlier file at `path` did.
+   * The file keeps its expiry or lease unless you pass a `ttl` or a `lease`. An unchanged file is
+   * written only for a `ttl` or another lease.
    *
    * `updater` may run several times, so it should have no side effects. `timeoutMs` applies to each
    * request.
    *
-   * @throws The errors of `updater`, `get` and `set`, except ERR_REV_MISMATCH.
+   * @throws The errors of `updater`, `get` and `set`, except ERR_REV_MISMATCH. Without a `ttl` or `lease`,
+   * ERR_NO_LEASE if the file that it has read had one and is gone.
    */
   update(
     path: string,
     updater: Updater<Uint8Array | string>,
-    options?: Guarded<LeaseOptions>,
+    options?: Guarded<LeaseOptions & TtlOptions>,
   ): Promise<FileContent>;
   update(
     path: string,
     updater: Updater,
-    options?: Guarded<LeaseOptions>,
+    options?: Guarded<LeaseOptions & TtlOptions>,
   ): Promise<FileContent | null>;
   async update(
     path: string,
     updater: Updater,
-    options: Guarded<LeaseOptions> = {},
+    options: Guarded<LeaseOptions & TtlOptions> = {},
   ): Promise<FileContent | null> {
     if (hasGuard(options)) {
-      const [fenced, rest] = this.#fence<LeaseOptions>(options);
+      const [fenced, rest] = this.#fence<LeaseOptions & TtlOptions>(options);
       return fenced.update(path, updater, rest);
     }
-    const captured = captureOptions(options, leaseRules);
+    const captured = captureOptions(options, createRules);
     checkFunction(updater, 'updater');
     const { deps, pendingWork } = this.#requests;
     return pendingWork.track(() => updateFile(this, deps, { path, updater }, captured));

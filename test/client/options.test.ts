@@ -82,7 +82,7 @@ describe('a mistake in the options', () => {
     [() => create('/a/', '', { Lease: 1 }), 'did you mean "lease"?'],
     [(c) => c.get('/a', { abortSignal: signal }), 'did you mean "signal"?'],
     [(c) => c.close({ drian: true }), 'did you mean "drain"?'],
-    [(c) => c.update('/a', () => '', { ttl: '1m' }), 'keeps its expiry'],
+    [(c) => c.update('/a', () => '', { ttl: '1m', lease: 1 }), 'only one of'],
     [(c) => c.delete('/a', { lease: 1 }), 'no option "lease"'],
     [(c) => c.set('/a', '', { ifRev: undefined }), 'did you mean "ifRevision"?'],
     [(c) => c.register('a', { host: 'h', port: 80 }), 'did you mean "address"?'],

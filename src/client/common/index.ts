@@ -42,7 +42,6 @@ export {
   instanceRules,
   keysRules,
   leadRules,
-  leaseRules,
   listRules,
   lockRules,
   loopRules,

@@ -153,16 +153,8 @@ export const setRules = {
   names: ['ttl', 'ttlMs', 'ifAbsent', 'lease', ...deleteRules.names],
 } as const satisfies OptionRules;
 
-export const leaseRules = {
-  names: ['lease', ...callOptionNames],
-  explain: (name) =>
-    asksForTtl(name)
-      ? 'the file keeps its expiry; to change that, use set(path, value, { ttl })'
-      : adviseCompare(name),
-} as const satisfies OptionRules;
-
 export const createRules = {
-  names: ['ttl', 'ttlMs', ...leaseRules.names],
+  names: ['ttl', 'ttlMs', 'lease', ...callOptionNames],
   explain: adviseCompare,
 } as const satisfies OptionRules;
 

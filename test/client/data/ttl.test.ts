@@ -1,5 +1,6 @@
 // Writes with a time to live. Each is one request, and one command in the log.
 import { expect, it } from 'vitest';
+import { utf8 } from '../../../src/base/index.ts';
 import { count, create, put, when } from '../../../src/client/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { World } from '../world.ts';
@@ -87,6 +88,43 @@ it('reports the time that is left, which update keeps and a plain set removes', 
   expect(results).toEqual([{ value: 4, revision: revision + 1, leftMs: 40_000 }]);
   await client.set('/a', '3');
   expect(await readLeftMs()).toEqual([undefined, undefined]);
+});
+
+it('gives an update its ttl, also if the body is unchanged', async () => {
+  const { client } = await connect();
+  for (const path of ['/old', '/new']) {
+    const file = await client.update(path, () => '5', { ttl: '7d' });
+    const { lease, leftMs, revision } = await client.get(path);
+    expect([file.text(), file.lease, file.revision, leftMs]).toEqual(['5', lease, revision, weekMs]);
+  }
+});
+
+it.each([
+  ['fails', {}, { code: 'ERR_NO_LEASE', effect: 'none' }, undefined],
+  ['with a ttl starts again', { ttl: '7d' }, { body: utf8('new') }, weekMs],
+])('an update whose file expires meanwhile %s', async (_, options, outcome, leftMs) => {
+  const { client, world } = await connect();
+  await client.set('/a', 'old', { ttl: '1m' });
+  const updater = (file) => {
+    if (file === null) return 'new';
+    world.cluster.state = { ...world.cluster.state, clusterTime: 61_000 };
+    world.cluster.do({ kind: 'expireFiles', paths: ['/a'], wallSeconds: 0 });
+    return 'changed';
+  };
+  expect(await world.outcomeAfter(1000, client.update('/a', updater, options))).toMatchObject(outcome);
+  const files = await client.walk('/a').toArray();
+  expect(files.map((file) => file.leftMs)).toEqual(leftMs ? [leftMs] : []);
+});
+
+it.each([
+  ['fails if the file had a lease', true, null],
+  ['creates a permanent file again', false, 'new'],
+])('an update whose file is deleted meanwhile %s', async (_, isLeased, text) => {
+  const { client, world } = await connect();
+  await client.set('/a', 'old', isLeased ? { lease: await client.grant(60_000) } : {});
+  const updater = (file) => (file === null ? 'new' : client.delete('/a').then(() => 'changed'));
+  await world.outcomeAfter(1000, client.update('/a', updater));
+  expect(world.cluster.textAt('/a')).toBe(text);
 });
 
 it('does not let a later write overtake one with a ttl', async () => {

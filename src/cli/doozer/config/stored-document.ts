@@ -62,12 +62,25 @@ export type NextVersion = Pick<ConfigChange, 'doubts' | 'warnings'> & {
 type CreateVersion = (stored: StoredDocument | null) => NextVersion | Promise<NextVersion>;
 
 /** Writes what `create` makes of the stored document. Returns the exit status. */
-export const updateDocument = (
+export function updateDocument(
   context: ConfigContext,
   name: DocumentName,
   create: CreateVersion,
-): Promise<number> =>
-  makeChange(context, name.path, () => planDocumentUpdate(context, name, create));
+): Promise<number> {
+  let wasTemporary = false;
+  const createUnlessExpired: CreateVersion = (stored) => {
+    if (stored === null && wasTemporary)
+      throw new CliError(
+        `Error: ${name.path} had a TTL or a lease and no longer exists, so nothing was written; "doozer config apply" would now create a permanent document`,
+        status.not,
+      );
+    wasTemporary = stored !== null && stored.lease !== 0;
+    return create(stored);
+  };
+  return makeChange(context, name.path, () =>
+    planDocumentUpdate(context, name, createUnlessExpired),
+  );
+}
 
 export async function planDocumentUpdate(
   context: ConfigContext,
