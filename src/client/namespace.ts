@@ -57,8 +57,6 @@ import {
   cancellableIterator,
   captureTransaction,
   checkSoleOptions,
-  countInWindow,
-  countWithTtl,
   createFencedSend,
   type Decision,
   type DeleteOptions,
@@ -425,8 +423,7 @@ export class Namespace {
     const unchangedSince = parseUnchangedSince(options);
     checkString(path, 'path');
     const absolute = this.#prefix.prependToDirectory(path);
-    if (path === '/' && captured.unchangedSince === undefined)
-      throw rootDeletionError(absolute);
+    if (path === '/' && captured.unchangedSince === undefined) throw rootDeletionError(absolute);
     return this.#requests.pendingWork.track(() =>
       deleteTree(this.#components, absolute, { ...captured, unchangedSince }),
     );
@@ -467,8 +464,8 @@ export class Namespace {
 
   /**
    * Atomically adds `delta` to the integer in the file at `path`, and returns the sum and the
-   * revision. A missing file counts as 0. With a `ttl`, a new counter is deleted after that time, and
-   * an existing one keeps its expiry. If it has none, the client warns; see `countInWindow`.
+   * revision. A missing file counts as 0. With a `ttl`, a new or permanent counter is deleted after that time,
+   * and any other keeps its expiry or lease.
    *
    * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer,
    * or the sum is not a safe integer.
@@ -479,18 +476,30 @@ export class Namespace {
       return fenced.count(path, delta, rest);
     }
     const { options: captured, ttlMs } = parseCountOptions(options);
-    const action = `Cannot count ${checkString(path, 'path')}`;
-    checkInteger(delta, 'delta');
-    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: -1 } as const;
-    const { revision, value } = await (ttlMs === null
-      ? this.#sendWrite(action, request, captured)
-      : countWithTtl(this.#components, { action, request, ttlMs }, captured));
+    const { revision, value } = await this.#sendCount(path, delta, ttlMs, captured);
     return { value, revision };
   }
 
+  #sendCount(
+    path: string,
+    delta: number,
+    ttlMs: number | null,
+    options: CallOptions,
+  ): Promise<Counted & { readonly leftMs?: number | undefined }> {
+    const action = `Cannot count ${checkString(path, 'path')}`;
+    checkInteger(delta, 'delta');
+    const request = {
+      kind: 'count',
+      path: this.#prefix.prepend(path),
+      delta,
+      rev: -1,
+      ...(ttlMs !== null && { ttlMs, isWindow: true }),
+    } as const;
+    return this.#sendWrite(action, request, options);
+  }
+
   /**
-   * Like `count` with a `ttl`, for rate limits. It also returns the time until the counter expires, and
-   * gives the `ttl` to an existing counter that has no expiry, as after a `set` to 0.
+   * Like `count` with a `ttl`, for rate limits. It also returns the time until the counter expires.
    *
    * @throws The same errors as `count`.
    */
@@ -507,10 +516,8 @@ export class Namespace {
       return fenced.countInWindow(path, delta, rest);
     }
     const { options: captured, ttlMs } = parseWindowOptions(options);
-    const action = `Cannot count ${checkString(path, 'path')}`;
-    checkInteger(delta, 'delta');
-    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: -1 } as const;
-    return await countInWindow(this.#components, { action, request, ttlMs }, captured);
+    const { leftMs = ttlMs, revision, value } = await this.#sendCount(path, delta, ttlMs, captured);
+    return { value, revision, leftMs };
   }
 
   /**

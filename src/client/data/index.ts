@@ -13,7 +13,6 @@ export {
   streamChanges,
   walkTogether,
 } from './changes.ts';
-export { countInWindow, countWithTtl } from './counters.ts';
 export { adviseOnEtcdNamesakes } from './etcd-namesakes.ts';
 export { createFencedSend, type Fence, type Guarded, hasGuard, toFence } from './fence.ts';
 export {

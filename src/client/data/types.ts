@@ -62,7 +62,7 @@ export type WindowOptions = CallOptions &
 /** The options of `Namespace.count`. */
 export type CountOptions = CallOptions & {
   /**
-   * If this call creates the counter, deletes it after this time, such as `'30s'` or `'10m'`. Later
+   * If the counter is new or permanent, deletes it after this time, such as `'30s'` or `'10m'`. Later
    * counts do not extend it. From 1 s to 366 days.
    */
   readonly ttl?: string;

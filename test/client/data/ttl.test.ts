@@ -95,7 +95,12 @@ it('gives an update its ttl, also if the body is unchanged', async () => {
   for (const path of ['/old', '/new']) {
     const file = await client.update(path, () => '5', { ttl: '7d' });
     const { lease, leftMs, revision } = await client.get(path);
-    expect([file.text(), file.lease, file.revision, leftMs]).toEqual(['5', lease, revision, weekMs]);
+    expect([file.text(), file.lease, file.revision, leftMs]).toEqual([
+      '5',
+      lease,
+      revision,
+      weekMs,
+    ]);
   }
 });
 
@@ -111,7 +116,9 @@ it.each([
     world.cluster.do({ kind: 'expireFiles', paths: ['/a'], wallSeconds: 0 });
     return 'changed';
   };
-  expect(await world.outcomeAfter(1000, client.update('/a', updater, options))).toMatchObject(outcome);
+  expect(await world.outcomeAfter(1000, client.update('/a', updater, options))).toMatchObject(
+    outcome,
+  );
   const files = await client.walk('/a').toArray();
   expect(files.map((file) => file.leftMs)).toEqual(leftMs ? [leftMs] : []);
 });
@@ -146,13 +153,14 @@ it.each(['cutAfter', 'cutBefore', 'unknownDone', 'twice'] as const)(
   },
 );
 
-it('warns once that count leaves a permanent counter so', async () => {
+it('gives a permanent counter the ttl of a count, and does not extend it', async () => {
   const warnings = collectWarnings();
   const { client } = await connect();
-  await client.set('/other', '0');
-  for (const path of ['/new', '/new', '/old', '/other']) await client.count(path, 1, { ttl: '1m' });
-  expect(warnings).toEqual([expect.stringMatching(/"\/old" does not expire.*countInWindow/)]);
+  await client.count('/old', 1);
   expect((await client.get('/old')).lease).toBe(0);
+  await client.count('/old', 1, { ttl: '1m' });
+  expect(await client.count('/old', 1, { ttl: '1h' })).toMatchObject({ value: 8 });
+  expect([(await client.get('/old')).leftMs, warnings]).toEqual([60_000, []]);
 });
 
 it.each([undefined, {}, { ttl: '1m', guard: 0 }])(

@@ -25,7 +25,7 @@ Operations. REV is a guard, as in the set and del commands. The default, -1, mat
   create PREFIX "TEXT" [lease ID | ttl DURATION]  creates a file with an increasing name, such as PREFIX0000000000000042
   count PATH DIFFERENCE [ttl DURATION]            adds to an integer; a missing file counts as 0
 
-With a ttl from 1s to 366d, the file is deleted after that time. An existing counter keeps its expiry, or stays permanent.
+With a ttl from 1s to 366d, the file is deleted after that time. A counter that has an expiry or a lease keeps it.
 
 In a TEXT, \\" \\\\ \\n \\r \\t and \\xNN stand for a quote, a backslash, line feed, carriage return, tab, and any byte.
 
