@@ -74,9 +74,9 @@ describe('an empty variable in a path', () => {
     'rm -r --yes /meant/',
     'del --recursive --yes /meant/',
     'del --prefix /meant/ --yes',
-    'import /meant --prune',
-    'import /meant/ --prune --yes',
-    'import / --prune --yes',
+    'import /meant --prune --allow failed-input',
+    'import /meant/ --prune --yes --allow failed-input',
+    'import / --prune --yes --allow failed-input',
     'rm -r --yes /',
   ])('does not prevent the deliberate "%s"', async (line) => {
     await fill('/meant', { a: '1' });
@@ -140,6 +140,8 @@ describe('a failed command in place of the input', () => {
 
   it.each([
     '[]',
+    '{}',
+    '{"tenants": {}}',
     '[{"key": "app/", "flags": 0, "value": ""}]',
     '404: Not Found',
     'Error: permission denied',
@@ -156,6 +158,13 @@ describe('a failed command in place of the input', () => {
     expect(await read('/failed')).toEqual({ a: '1', b: '2' });
     await run('import /failed --prune --allow failed-input', input);
     expect(await read('/failed')).not.toHaveProperty('b');
+  });
+
+  it('accepts {} where it deletes nothing', async () => {
+    await fill('/stays', { a: '1' });
+    for (const line of ['import /stays', 'import /missing --prune'])
+      expect((await run(line, '{}')).status).toBe(0);
+    expect(await read('/stays')).toEqual({ a: '1' });
   });
 });
 
@@ -238,7 +247,7 @@ describe('the undo command', () => {
     ['del --recursive --yes /kill/a', step + 1, {}],
     ['del --prefix /kill/a', batch + 1, {}],
     ['kv delete -recurse --yes kill/a/', batch + 1, {}],
-    ['import /kill/a --prune', batch + 1, {}],
+    ['import /kill/a --prune --allow failed-input', batch + 1, {}],
     ['import /kill/a --prune', batch + 1, { added: '', ...changed }],
     ['import /kill/a', batch + 1, changed],
     ['cp -rT /kill/b /kill/a', batch + 1, {}],

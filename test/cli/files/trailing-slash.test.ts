@@ -24,8 +24,16 @@ describe.each([
   ['rm -r', command('rm -r /apps/'), command('rm -r /apps')],
   ['rm -rf', command('rm -rf /apps/'), command('rm -rf --yes /apps/')],
   ['rm -rf of the root', command('rm -rf /'), command('rm -r --yes /')],
-  ['import --prune', command('import /apps/ --prune'), command('import /apps --prune')],
-  ['import --force', command('import / --prune --force'), command('import / --prune --yes')],
+  [
+    'import --prune',
+    command('import /apps/ --prune --allow failed-input'),
+    command('import /apps --prune --allow failed-input'),
+  ],
+  [
+    'import --force',
+    command('import / --prune --force --allow failed-input'),
+    command('import / --prune --yes --allow failed-input'),
+  ],
   ['del --prefix', command('del --prefix /apps/'), command('del --prefix /apps/ --yes')],
   ['mv', command('mv /apps/ /archive/'), command('mv /apps /archive/')],
   ['HTTP DELETE', http('/apps/'), http('/apps')],

@@ -23,7 +23,7 @@ files prints the command that undoes it.
 
 An incomplete export is rejected. On a terminal, --prune asks before it deletes most of the directory. In a script, it
 needs --yes for "/" and for a path with a trailing slash. An input that looks like a failure, such as [], or
-"404: Not Found" in place of all files, needs --allow failed-input. To delete everything, import {}.
+{} or "404: Not Found" in place of all files, needs --allow failed-input.
 
 ${checkHelp}
 

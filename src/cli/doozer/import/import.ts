@@ -112,6 +112,7 @@ function findSuspicion(
   keepsNothing: boolean,
 ): string | null {
   if (likelyMistake !== null || deletedPaths.length === 0) return likelyMistake;
+  if (files.size === 0) return 'has no values, as when a command has found nothing';
   const toName = (one: string): string => one.slice(directoryPrefix(path).length);
   for (const directory of nestedDirectories) {
     const moved = deletedPaths.find((one) => files.has(`${directory}/${toName(one)}`));
