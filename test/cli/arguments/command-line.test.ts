@@ -65,6 +65,8 @@ describe('parsing a command line', () => {
 
   it.each([
     ['import /app x.json --prune --directory-value --dry-run', '--dry-run'],
+    ['import /app x.json --prune --directory-value --dryrun', '--dryrun'],
+    ['undo /a --backup --too=5', '--too'],
     ['undo /a --to 5 --yes --backup -dry-run', '-dry-run'],
     ['undo /a --backup --dry-run=maybe', '--dry-run'],
     ['undo /a --backup --to=5', '--to'],
@@ -74,6 +76,15 @@ describe('parsing a command line', () => {
   ])('takes no option as a value in %s', async (line, option) => {
     expect(await parse(line)).toContain(`needs a value, but ${option} follows it`);
   });
+
+  it.each(['--directory-value=--dryrun', '--directory-value -x', '--directory-value ---'])(
+    'takes the value of %s',
+    async (words) => {
+      expect(await parse(`import /app ${words}`)).toBe(
+        `import {directoryValue=${words.slice(18)}} /app`,
+      );
+    },
+  );
 });
 
 it('accepts the same booleans as Go', () => {

@@ -188,13 +188,13 @@ function readOption(
   return { reason: `invalid value "${value}" for ${spell(name)}: expected true or false` };
 }
 
-/** Returns true if `word` is `--`, or one or more of `options`. */
+/** Returns true if `word` is `--`, looks like a long option, even a misspelt one, or is one or more of `options`. */
 function namesOption(
   word: string,
   options: readonly Option[],
   dialect: Pick<Dialect, 'aliases'>,
 ): boolean {
-  if (word === '--') return true;
+  if (word === '--' || /^--[a-z][\w-]*(?:=|$)/i.test(word)) return true;
   const read = readOption(word, '', options, dialect);
   return !('reason' in read) || (read.unknown === undefined && /^--?[^-=]/.test(word));
 }
