@@ -9,6 +9,7 @@ import { drawCopyOnWrite } from './disk/copy-on-write.ts';
 import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
 import type { PowerCutMode } from './disk/image.ts';
+import { WrongClock } from './faults/wrong-clock.ts';
 import { ClientHistory } from './history.ts';
 import { createHost, wallStartMs } from './host.ts';
 import { findLeader, Machine, type MachineDeps } from './machine.ts';
@@ -109,6 +110,10 @@ export class SimCluster {
     /** Acknowledged writes that a revert left only in `aside/`. */
     'writesSetAside',
     'replicaFaults',
+    'wrongWallClocks',
+    /** Stops of the whole cluster, and restores, after which the expiry time was checked. */
+    'downtimesCounted',
+    'restoresCounted',
     /** Total losses followed by a restore from backup. */
     'returns',
     /** Restores in which an operator chose an older state. */
@@ -155,6 +160,7 @@ export class SimCluster {
   hadNetworkFault = false;
   /** True if any clock jumped, so timeouts may have fired early. */
   hasClockJumped = false;
+  readonly wrongClock: WrongClock = new WrongClock(this);
   /** True if an operator requested fewer voters, or may have. */
   hasOperatorShrunkCluster = false;
   /** True once fault injection has stopped. */
@@ -184,6 +190,7 @@ export class SimCluster {
         this.hasClockJumped || tookMs > limits.requestTimeoutMs / 1.3,
       hasMonotonicRevisions: (workload) => workload.startsWith('l'),
       getClockBounds: () => this.#getClockBounds(),
+      getExpiryErrorMs: () => this.wrongClock.getExpiryErrorMs(),
       hasSession: (workload) =>
         plan.workloads.some(
           ({ name, kind, sessionLengthMs }) =>
@@ -244,8 +251,10 @@ export class SimCluster {
       store: backupStore,
       disk,
       options: getNodeOptions(plan),
-      ...(plan.workloads.some(({ kind }) => kind === 'sharer') && {
-        host: createHost(() => Math.floor(wallStartMs + world.nowMs)),
+      ...((plan.hasExpiry || plan.workloads.some(({ kind }) => kind === 'sharer')) && {
+        host: createHost(() =>
+          Math.floor(wallStartMs + world.nowMs + this.wrongClock.getWallErrorMs(name)),
+        ),
       }),
       ...(plan.hasInitialMembers && { seedOptions: getInitialMemberOptions(plan) }),
       getClockPace: () => (this.haveFaultsStopped ? { ...pace, pollMs: 0 } : pace),

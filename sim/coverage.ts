@@ -142,6 +142,10 @@ const floorsWithExpiry: CoverageCounts = {
   filesExpired: 3000,
   filesOutlived: 3000,
   upgradesFinished: 300,
+  overdueWrites: 100,
+  timeAdvances: 1000,
+  wrongWallClocks: 500,
+  downtimesCounted: 200,
 };
 
 const floorsWithRepair: CoverageCounts = {
@@ -201,6 +205,7 @@ export function findCoverageGaps(
     ...floors,
     ...(shards && floorsWithShards),
     ...(expiry && floorsWithExpiry),
+    ...(expiry && backup && { wrongWallClocks: 0, downtimesCounted: 0, restoresCounted: 200 }),
     ...(oldCopies && { writesSetAside: 30 }),
     ...floorsWithImages,
   })) {

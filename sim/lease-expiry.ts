@@ -5,9 +5,9 @@ import type { Machine } from './machine.ts';
 import { Violation } from './witness.ts';
 
 /** The rate of the slowest clock, which stretches a lease accordingly. */
-const slowestRate = 0.8;
+export const slowestRate = 0.8;
 /** The time allowed to commit the expiry. */
-const endedWithinMs = 1000;
+export const endedWithinMs = 1000;
 /**
  * How long each node stays leader while leases with replicated deadlines remain. It is less than
  * the shortest lease.
@@ -19,28 +19,10 @@ const tenureMs = 700;
  */
 const progressMs = 250;
 
-/** No workload asks for a longer time to live. */
-const ttlMsMax = 2500;
-
 /** A core node may have been removed and stopped receiving entries. */
-function getLatestState(core: readonly Machine[]): TreeState | undefined {
+export function getLatestState(core: readonly Machine[]): TreeState | undefined {
   const nodes = core.flatMap(({ node }) => node ?? []);
   return nodes.sort((a, b) => b.status().appliedIndex - a.status().appliedIndex)[0]?.view();
-}
-
-/** Checks that every file with a time to live is deleted. Each new leader may need all of that time again. */
-export async function checkFilesExpire(
-  { checkers: { counts }, world }: SimCluster,
-  core: readonly Machine[],
-): Promise<void> {
-  const [{ elections }, { nowMs }] = [counts, world];
-  while ((getLatestState(core)?.expiringFileCount ?? 0) > 0) {
-    const withinMs =
-      (ttlMsMax / slowestRate + 2 * endedWithinMs) * (1 + counts.elections - elections);
-    if (world.nowMs > nowMs + withinMs)
-      throw new Violation('expiry', `files with a time to live remain after ${withinMs} ms`);
-    await new Promise<void>((resolve) => world.after(25, resolve));
-  }
 }
 
 /**

@@ -80,7 +80,9 @@ export function getNodeOptions(plan: Plan): InstanceOptions {
     packedEntries: 5,
     prefersLogToSnapshot: seed % 5 < 2,
     server: { limits: readLimits[seed % readLimits.length] ?? {} },
-    ...(steps.some(({ kind }) => kind === 'finishUpgrade') && { firstBehaviourVersion: 8 }),
+    ...(steps.some(({ kind }) => kind === 'finishUpgrade') && {
+      firstBehaviourVersion: 8 + (seed % 2),
+    }),
     ...(seed % 7 === 3 && { memory: tightBudget }),
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, catchUpLogBytes: 400 }),
     ...(etcd && { etcdAdvertisedUrls: ['http://sim'] }),

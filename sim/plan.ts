@@ -43,6 +43,7 @@ export type StepKind =
   | NamesOf<(typeof groups)[number]>
   | 'move'
   | 'finishUpgrade'
+  | 'wrongWallClock'
   | 'throttle'
   | 'quota'
   | 'directoryQuota'
@@ -106,6 +107,8 @@ export type Plan = {
   readonly hasMemberCalls?: boolean;
   /** If true, machines are rolled back to copies of their data directories. */
   readonly hasOldCopies?: boolean;
+  /** If true, clients write files with a time to live, and one machine may have wrong clocks. */
+  readonly hasExpiry?: boolean;
   /** If true, the cluster starts as those of `doozer-etcd` do. */
   readonly hasInitialMembers?: boolean;
 };
@@ -127,7 +130,7 @@ export type PlanFeatures = {
   readonly members?: boolean;
   /** Adds workers that share a job. */
   readonly shards?: boolean;
-  /** Adds clients that write files with a time to live. Half of these runs start before `finish-upgrade`. */
+  /** Adds clients that write files with a time to live, downtime and wrong clocks. Half of these runs start before `finish-upgrade`. */
   readonly expiry?: boolean;
 };
 
@@ -168,7 +171,7 @@ export function drawPlan(
     ...drawQuotas(seed, shape),
     ...drawValueFaults(seed, shape),
     ...drawDirectoryQuotas(seed, shape),
-    ...(expiry ? drawUpgrade(seed, shape) : []),
+    ...(expiry ? [...drawUpgrade(seed, shape), ...drawDowntime(seed, shape)] : []),
   ];
   const workloads = [
     ...drawWorkloads(prng, shape),
@@ -176,7 +179,7 @@ export function drawPlan(
     ...(expiry ? drawExpiringWriters(seed, shape) : drawKeyTakers(seed, shape)),
     ...(shards ? drawSharers(seed, shape) : []),
   ];
-  const native = { seed, shape, steps, workloads };
+  const native = { seed, shape, steps, workloads, ...(expiry && { hasExpiry: true }) };
   const plan = etcd ? withEtcd(native) : native;
   if (backup) return withLoss(plan);
   if (oldCopies) return withOldCopies(plan);
@@ -305,6 +308,19 @@ function drawUpgrade(seed: number, { lengthMs }: RunShape): PlanStep[] {
   const prng = createPrng(seed ^ 0x9f1a1);
   if (prng.below(2) === 0) return [];
   return [1, 2, 3].map(() => stepAt(prng, prng.below(lengthMs), 'finishUpgrade', 0));
+}
+
+/** Stops all machines in half of the runs. A wall clock may be wrong at either end of that, or throughout. */
+function drawDowntime(seed: number, { lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0xd0e71);
+  const { below } = prng;
+  const wrongClocks = Array.from({ length: below(3) }, () =>
+    stepAt(prng, below(lengthMs), 'wrongWallClock', below(3000)),
+  );
+  return [
+    ...wrongClocks,
+    ...(below(2) === 0 ? [stepAt(prng, below(lengthMs), 'blackout', below(1500))] : []),
+  ];
 }
 
 /** These take the numbers of the key takers. */
@@ -502,7 +518,7 @@ function withLoss(plan: Plan): Plan {
   return {
     ...plan,
     shape: { ...shape, bad: null, bareCore: false, halfCut: false },
-    steps: steps.filter(({ kind }) => kind !== 'move' && kind !== 'overrule'),
+    steps: steps.filter(({ kind }) => !['move', 'overrule', 'wrongWallClock'].includes(kind)),
     loss: drawLossPlan(seed, shape),
   };
 }

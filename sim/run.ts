@@ -11,7 +11,8 @@ import { checkSlowLink } from './faults/slow-links.ts';
 import { executeStep } from './faults/steps.ts';
 import { TotalLoss } from './faults/total-loss.ts';
 import { checkValuesReadable } from './faults/value-repair.ts';
-import { checkFilesExpire, checkLeasesExpire } from './lease-expiry.ts';
+import { checkDowntimeCounts, checkFilesExpire } from './file-expiry.ts';
+import { checkLeasesExpire } from './lease-expiry.ts';
 import type { Machine } from './machine.ts';
 import { calmSettings } from './net/network.ts';
 import type { Plan, PlanSubset } from './plan.ts';
@@ -133,6 +134,8 @@ export class Run extends Simulation {
         this.#cluster,
         core.filter((one) => !this.#cluster.removedMachines.has(one)),
       );
+    if (this.#plan.hasExpiry && isDrained && this.#hasNoPermanentDataLoss)
+      await checkDowntimeCounts(this.#cluster, core);
     this.isOver = true;
   }
 

@@ -19,7 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --old-copies   roll machines back to outdated copies of their data directories
   --replicas     add replicas to every run (default: every fourth run)
   --shards       add workers that share jobs and a schedule
-  --expiry       add clients that write files with a time to live, also across finish-upgrade
+  --expiry       add clients that write files with a time to live, also across downtime, wrong clocks and finish-upgrade
   --backup       take a backup, lose all machines, and restore each cluster from it; half of
                  the seeds are those of --images
   --images       start machines from disk images, or move the backup, amid other faults

@@ -72,6 +72,8 @@ export type CheckersDeps = {
    * ahead, in ms.
    */
   readonly getClockBounds: () => { readonly fastestRate: number; readonly aheadMs: number };
+  /** How much earlier than that the run's clocks may let a file expire. */
+  readonly getExpiryErrorMs: () => number;
 };
 
 /** The result of replaying the committed log. */
@@ -321,7 +323,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     this.feedChecker.check(this.clusterModel.committedEntries);
     const { getEntryEndRevision } = commands;
     this.#leaseChecker.check();
-    this.#leaseChecker.checkExpiredFiles(tree);
+    this.#leaseChecker.checkExpiredFiles(tree, this.#deps.getExpiryErrorMs());
     new OutcomeChecker({ ...this.#deps, counts, tree, writeChecker, getEntryEndRevision }).check();
     for (const watch of history.watches) {
       counts.watches++;

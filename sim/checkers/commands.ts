@@ -1,4 +1,10 @@
-import { AssertionError, clusterTime, type LogIndex, type Term } from '../../src/base/index.ts';
+import {
+  AssertionError,
+  clusterTime,
+  expiryAuthorName,
+  type LogIndex,
+  type Term,
+} from '../../src/base/index.ts';
 import {
   apply,
   type Change,
@@ -35,6 +41,7 @@ const ruleByCommand = {
   revoke: 'lease',
   expire: 'lease',
   expireFiles: 'expiry',
+  advanceTime: 'expiry',
   checkpoint: 'lease',
   found: 'guard',
   publish: 'guard',
@@ -122,6 +129,7 @@ export class CommandChecker {
       };
       this.#deps.etcd?.onReplayed(entry, done.state);
       this.checkEntry(entry);
+      tree.recordTime(done.state.behaviourVersion);
       state = done.state;
     }
     if (emitted.highestRevision <= state.revision) return;
@@ -181,10 +189,14 @@ export class CommandChecker {
     else if (reply.kind === 'refused' && reply.code === 'ERR_QUOTA_EXCEEDED')
       counts.quotaRefusals++;
     if (requestStatus !== 'new' || reply.kind === 'refused') return;
+    const [first] = referenceModel.tree.lastCommandEvents;
+    if (command.kind !== 'expireFiles' && first?.by?.name === expiryAuthorName)
+      counts.overdueWrites++;
     if (command.kind === 'grant' || command.kind === 'enqueue') counts.leasesGranted++;
     else if (command.kind === 'revoke') counts.leasesRevoked++;
     else if (command.kind === 'expire') counts.leasesExpired += command.leases.length;
     else if (command.kind === 'expireFiles') counts.filesExpired += lastEventCount;
+    else if (command.kind === 'advanceTime') counts.timeAdvances++;
     else if (command.kind === 'create') counts.sequences++;
     else if (command.kind === 'count') counts.counts++;
     else if (reply.kind === 'deleted') counts.subtreeFiles += reply.count;

@@ -44,6 +44,8 @@ export const countNames = [
   'leasesAsked',
   'filesExpired',
   'filesOutlived',
+  'overdueWrites',
+  'timeAdvances',
   'upgradesFinished',
   'ages',
   'turns',

@@ -66,13 +66,14 @@ export class LeaseChecker {
       this.#fileEndsByRevision.set(revision, { atMs: this.#history.nowMs, path });
   }
 
-  checkExpiredFiles(tree: NaiveTree): void {
+  /** @param clockErrorMs  how much earlier the clocks of this run may let a file expire. */
+  checkExpiredFiles(tree: NaiveTree, clockErrorMs: number): void {
     for (const [revision, { atMs, path }] of this.#fileEndsByRevision) {
       const body = decodeUtf8(tree.fileAt(path, revision - 1)?.body ?? new Uint8Array());
       const life = this.#history.promisedLivesByBody.get(body);
       if (life === undefined) continue;
       this.#counts.filesOutlived++;
-      if (atMs >= this.#earliestExpiryMs(life)) continue;
+      if (atMs >= this.#earliestExpiryMs(life) - clockErrorMs) continue;
       throw new Violation(
         'expiry',
         `${path} expired at ${atMs.toFixed(1)}, but it was written after ${life.sentAtMs.toFixed(1)} for ${life.validForMs} ms`,

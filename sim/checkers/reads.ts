@@ -2,6 +2,7 @@ import { decodeUtf8 } from '../../src/base/index.ts';
 import type { ClientRequest, ClientResponse, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { matchesPartially } from './matches-partially.ts';
+import { isDue } from './naive/expiry.ts';
 import { type NaiveTree, toWrittenBy } from './naive/tree.ts';
 import { formatOperation } from './text.ts';
 
@@ -99,8 +100,12 @@ export class ReadChecker {
     const to = Math.min(operation.ceiling, seen ?? operation.ceiling);
     for (let revision = from; revision <= to; revision++) {
       const state = at === null ? revision : getEntryEndRevision(revision);
-      if (!matchesPartially({ ...told, state: undefined }, this.#expectedResponse(asked, state)))
-        continue;
+      const matchesAt = (timeMs: number): boolean =>
+        matchesPartially(
+          { ...told, state: undefined },
+          this.#expectedResponse(asked, state, timeMs),
+        );
+      if (!(at === null ? this.#deps.tree.getTimesAt(state) : [0]).some(matchesAt)) continue;
       // A local read may be stale, so it does not constrain later operations.
       return least === undefined ? revision : null;
     }
@@ -110,8 +115,8 @@ export class ReadChecker {
     );
   }
 
-  /** Returns the expected response for the state at `revision`. */
-  #expectedResponse(asked: ReadRequest, revision: number): ClientResponse {
+  /** Returns the expected response for the state at `revision`, which hides files that are due at `timeMs`. */
+  #expectedResponse(asked: ReadRequest, revision: number, timeMs: number): ClientResponse {
     const { tree } = this.#deps;
     if (asked.kind === 'walk') {
       const files = tree.walk(asked.glob, revision).map(([path, { body, changed }]) => {
@@ -120,7 +125,8 @@ export class ReadChecker {
       return { kind: 'files', files };
     }
     const { kind, path } = asked;
-    const file = tree.fileAt(path, revision);
+    const stored = tree.fileAt(path, revision);
+    const file = kind !== 'list' && isDue(stored, timeMs) ? null : stored;
     const isDirectory = file === null && tree.isDirectory(path, revision);
     if (kind === 'get') {
       if (isDirectory) return { kind: 'refused', code: 'ERR_IS_DIRECTORY' };

@@ -59,9 +59,11 @@ export class WriteChecker {
   readonly #deps: WriteCheckerDeps;
   readonly #operationsByUniqueValue = new Map<string, HistoryOperation>();
   readonly #executedByOperation = new Map<HistoryOperation, ExecutedCommand>();
-  /** Revisions produced by transactions, counters, sequential names and lease ends. */
+  /** Revisions produced by transactions, counters, sequential names, lease ends and expiries. */
   readonly #compoundCommandRevisions = new Set<number>();
   readonly #unmarkedRequests: UnmarkedRequest[] = [];
+  /** The model has explained these rejections, also those that an overdue file makes look wrong. */
+  readonly #rejectedByRevision = new Map<number, ExecutedCommand>();
 
   constructor(deps: WriteCheckerDeps) {
     this.#deps = deps;
@@ -76,10 +78,12 @@ export class WriteChecker {
     const { history, isWrittenExternally } = this.#deps;
     const { by, command, session, reply, revisionBefore, revisionAfter } = ran;
     const isPlain = command.kind === 'set' || command.kind === 'delete' || command.kind === 'nop';
-    if (!isPlain && reply.kind !== 'refused') {
-      for (let at = revisionBefore + 1; at <= revisionAfter; at++)
-        this.#compoundCommandRevisions.add(at);
-    }
+    // A plain write has only the last revision. Any others are those of overdue files.
+    const lastCompound = reply.kind === 'refused' ? 0 : revisionAfter - (isPlain ? 1 : 0);
+    for (let at = revisionBefore + 1; at <= lastCompound; at++)
+      this.#compoundCommandRevisions.add(at);
+    if (reply.kind === 'refused' && revisionAfter > revisionBefore)
+      this.#rejectedByRevision.set(revisionAfter, ran);
     const mark = getMark(command);
     if (mark === null) return;
     const operation = this.#operationsByUniqueValue.get(mark);
@@ -122,7 +126,7 @@ export class WriteChecker {
       );
     }
     this.#executedByOperation.set(operation, ran);
-    if (reply.kind === 'applied') this.#checkGuard(operation, revisionBefore);
+    if (reply.kind === 'applied') this.#checkGuard(operation, revisionAfter - 1);
   }
 
   /**
@@ -210,7 +214,12 @@ export class WriteChecker {
     if (told?.kind === 'refused') {
       if (!this.#isRejectionRecord(at, told.code)) return false;
       if (told.code === 'ERR_BAD_SLOT') return true;
-      return this.#findError(asked, at - 1) === told.code;
+      const { kind, path, guard } = asked;
+      const logged = { command: { kind, path, guard }, reply: { code: told.code } };
+      return (
+        this.#findError(asked, at - 1) === told.code ||
+        matchesPartially(logged, this.#rejectedByRevision.get(at))
+      );
     }
     if (told?.kind === 'wrote' && told.revision !== null && told.revision !== at) return false;
     const { kind, path } = asked;

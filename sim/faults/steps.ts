@@ -143,7 +143,12 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
       cluster.startMachineLater(each, step.forMs);
     }
   },
-  jumpClock: (cluster, machine, { choice }) => {
+  wrongWallClock: (cluster, machine, { choice, forMs }) =>
+    cluster.wrongClock.setWallClock(machine, choice, forMs),
+  jumpClock: (cluster, victim, { choice }) => {
+    const machine = cluster.plan.hasExpiry
+      ? cluster.wrongClock.onJump(victim, choice % 20_000)
+      : victim;
     cluster.everFaultedMachines.add(machine);
     cluster.hasClockJumped = true;
     machine.jumpClock(choice % 20_000);

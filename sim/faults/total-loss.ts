@@ -7,6 +7,7 @@ import { slotsDirectory } from '../../src/core/paths/index.ts';
 import { initStore } from '../../src/server/backup/index.ts';
 import { type LostCluster, RestoreChecker, toLostCluster } from '../checkers/restore.ts';
 import type { BackupProgress, SimCluster } from '../cluster.ts';
+import { checkRestoreCounts } from '../file-expiry.ts';
 import { checkIssuesKeys, takeKeys } from '../key-taker.ts';
 import type { Machine } from '../machine.ts';
 import { SimNet } from '../net/net.ts';
@@ -119,6 +120,7 @@ export class TotalLoss {
     const lost = machines.filter((machine) => !survivors.includes(machine));
     if (keepsRunning) this.#isolateOldMachines(mode);
     else await this.#loseMachines(lost);
+    const stoppedAtMs = world.nowMs;
     const net = keepsRunning ? new SimNet(world) : this.#cluster.net;
     await sleep(world, replacementDelayMs);
     const backedUpIndex = this.#backedUpIndex();
@@ -146,6 +148,10 @@ export class TotalLoss {
       backedUpIndex,
       isOnlyRecentLossAllowed: isAlive && !keepsRunning,
     });
+    const restored = this.#restoreChecker.firstRestoredState;
+    const hasEndedAtOnce = !keepsRunning && survivors.length === 0 && !this.#wasBootstrappedAfresh;
+    if (this.#cluster.plan.hasExpiry && restored !== null && hasEndedAtOnce)
+      checkRestoreCounts(this.#cluster, restored, stoppedAtMs);
     if (!keepsRunning) await this.#checkLockPassesOn(net);
     if (this.#lossPlan.isLostTwice) await this.#loseAndRestoreAgain(net);
     this.#cluster.history.issuedKeys.check();

@@ -58,6 +58,7 @@ export class Fleet {
       hasMonotonicRevisions: never,
       hasSession: never,
       getClockBounds: () => ({ fastestRate: 1, aheadMs: 0 }),
+      getExpiryErrorMs: () => 0,
     });
     this.#observer = new RollbackChecker(
       this.checkers,

@@ -1,5 +1,5 @@
 // A file with a time to live has an expiry in place of a lease. See ADR 50.
-import { type ClusterTime, type LeaseId, leaseId } from './ids.ts';
+import { type LeaseId, leaseId } from './ids.ts';
 
 /** Above every log index, and so above the id of every lease that is granted. */
 const firstExpiry = 1e15;
@@ -9,11 +9,12 @@ export const isExpiry = (lease: number): boolean => lease >= firstExpiry;
 
 export const toExpiry = (deadlineMs: number): LeaseId => leaseId(firstExpiry + deadlineMs);
 
-export const getDeadline = (expiry: number): ClusterTime => (expiry - firstExpiry) as ClusterTime;
+/** Returns a file's deadline in expiry time: the cluster time plus the time that it has not counted. */
+export const getDeadline = (expiry: number): number => expiry - firstExpiry;
 
 /** Returns the time until an expiry, which is 0 if the file is about to be deleted. */
-export const getLeftMs = (expiry: number, clusterMs: number): number =>
-  Math.max(0, getDeadline(expiry) - clusterMs);
+export const getLeftMs = (expiry: number, timeMs: number): number =>
+  Math.max(0, getDeadline(expiry) - timeMs);
 
 /** The author of the deletion of an expired file. No account can have this name. */
 export const expiryAuthorName = '(expired)';

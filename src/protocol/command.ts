@@ -213,7 +213,7 @@ const bootstrapFields = fields({
   files: list(record({ path, body: longBody }), undefined, 'u16'),
 });
 
-const [bootstrapKind, raiseVersionKind] = [4, 13];
+const [bootstrapKind, transactionKind, raiseVersionKind] = [4, 9, 13];
 
 const commands = byKind({
   ...writes,
@@ -243,7 +243,7 @@ const commands = byKind({
     node: nodeId,
     files: list(record({ name: text, body: longBody }), undefined, 'u16'),
   }),
-  transaction: kind(9, {
+  transaction: kind(transactionKind, {
     compares: list(compare, undefined, 'u16'),
     ifTrue: list(operation, undefined, 'u16'),
     ifFalse: list(operation, undefined, 'u16'),
@@ -271,6 +271,7 @@ const commands = byKind({
   enqueue: kind(18, { lengthMs: whole, prefix, body }),
   expiringCount: kind(19, { lengthMs: whole, guard: signed, delta: signed, path }),
   expireFiles: kind(23, { wallSeconds: u32, paths: list(path) }),
+  advanceTime: kind(24, { timeMs: whole }),
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: whole })) }),
   etcd: kind(16, { action: etcdAction }, (from) => ({
     kind: 'etcd',
@@ -346,6 +347,16 @@ export function decodeVersionCommand(
   const { command } = decodeEnvelope(bytes);
   return command.kind === 'found' || command.kind === 'raiseVersion' ? command : null;
 }
+
+const kindsWithExpiry = new Set(
+  (['leasedSet', 'create', 'setWithTtl', 'createWithTtl', 'countWithTtl'] as const)
+    .map((name) => writes[name].number)
+    .concat(transactionKind),
+);
+
+/** Returns false if a command certainly gives no file an expiry. It reads a single byte. */
+export const mayGiveExpiry = (bytes: Uint8Array): boolean =>
+  kindsWithExpiry.has((bytes[1] ?? 0) & kindMask);
 
 /** Decodes only the origin of a command. Returns `nilOrigin` if it is malformed. */
 export function decodeOrigin(bytes: Uint8Array): Origin {

@@ -51,7 +51,13 @@ export {
   type Increment,
 } from './backup.ts';
 export { toChange } from './change.ts';
-export { decodeEnvelope, decodeOrigin, encodeEnvelope, nilOrigin } from './command.ts';
+export {
+  decodeEnvelope,
+  decodeOrigin,
+  encodeEnvelope,
+  mayGiveExpiry,
+  nilOrigin,
+} from './command.ts';
 export {
   decodeEntry,
   decodeSnapshotMeta,

@@ -363,7 +363,7 @@ export class FakeSession {
       scope: null,
       cursors: new CursorCache(1),
       getViewAgeMs: () => ageMs,
-      node: { estimateClusterTime: () => cluster.state.clusterTime },
+      node: { estimateExpiryTime: () => cluster.state.clusterTime },
       ...page,
     };
     const outcome = finish(scanNativeRead(request, read));

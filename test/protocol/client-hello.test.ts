@@ -50,7 +50,7 @@ describe('native hellos', () => {
   test('rejects a welcome with an unsupported version, naming both versions', () => {
     const hello = encodeServerHello({ ...welcome, version: nativeProtocol.newest + 1 });
     expect(captureError(() => decodeServerHello(hello))).toBe(
-      'ERR_BAD_FRAME Unsupported native protocol version 19: this client supports up to 18',
+      'ERR_BAD_FRAME Unsupported native protocol version 20: this client supports up to 19',
     );
   });
 

@@ -107,7 +107,8 @@ class TestNodeInstance {
         log: store.log,
         snapshotStore: store.snapshots,
         links: board.links(id, recovered.bootNumber),
-        wallMs: () => cluster.wallAtZeroMs + clock.now(),
+        wallMs: () => cluster.wallAtZeroMs + clock.now() + (cluster.wallErrorsMs[letter] ?? 0),
+        clockStore: store.clockStore,
         ...(options.copiers?.[letter] && { backupCopier: options.copiers[letter] }),
         recovered,
         recoveredState,
@@ -131,6 +132,8 @@ export class Cluster {
   readonly options: ClusterOptions;
   readonly fatals: string[] = [];
   wallAtZeroMs = 1_700_000_000_000.25;
+  /** How far each node's wall clock is ahead, by its letter. */
+  readonly wallErrorsMs: Record<string, number> = {};
   /** Nodes whose tree is deliberately corrupted. Their digests are not compared. */
   readonly fail = new Set<string>();
   readonly #stores = new Map<string, FakeNodeStore>();

@@ -36,6 +36,12 @@ export class FakeNodeStore {
   #snapshot: SavedSnapshot | null = null;
   #writing = false;
   #saving = false;
+  readonly clockStore = {
+    originMs: null as number | null,
+    async save(originMs: number) {
+      this.originMs = originMs;
+    },
+  };
   /** Makes saves fail. */
   failNext = false;
   failSnapshots = false;
@@ -47,6 +53,7 @@ export class FakeNodeStore {
   readonly evidence: { readonly meta: SnapshotMeta; readonly parts: readonly Uint8Array[] }[] = [];
   /** Blocks saves while true, like a stalled disk. */
   isStuck = false;
+  saveMs = 0;
   saves = 0;
   snapshotsWritten = 0;
 
@@ -59,6 +66,8 @@ export class FakeNodeStore {
       assert(!this.#saving, 'saves must not overlap');
       this.#saving = true;
       await this.#wait();
+      if (this.saveMs > 0)
+        await new Promise<void>((resolve) => this.#clock.after(this.saveMs, resolve));
       while (this.isStuck) await new Promise<void>((resolve) => this.#clock.after(10, resolve));
       this.#saving = false;
       if (this.failNext) throw new Error('the disk refused');

@@ -89,7 +89,7 @@ function count(
   if (outcome.code !== null) return outcome;
   // The model does not predict the time that a real lease has left.
   const deadline = (tree.fileAt(path)?.lease ?? 0) - expiryBase;
-  const leftMs = Math.max(0, deadline - tree.clusterTime);
+  const leftMs = Math.max(0, deadline - tree.expiryTime);
   return { code: null, value: value + 0, ...(ttlMs !== undefined && deadline >= 0 && { leftMs }) };
 }
 

@@ -20,7 +20,7 @@ import {
 } from '../../../src/core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
 import { deleteTree } from './delete-tree.ts';
-import { expireFiles } from './expiry.ts';
+import { expireFiles, expireNamedFiles } from './expiry.ts';
 import { exceedsQuota } from './quotas.ts';
 import { NaiveTree } from './tree.ts';
 
@@ -93,7 +93,7 @@ export class ReferenceModel {
       return this.#rejectInSession('number', 'ERR_REQUEST_NUMBER');
     }
     const forOneFile = [...this.leases.values()].filter(isForOneFile);
-    const reply = this.#runWithinQuotas(at, envelope.command, actual);
+    const reply = this.#runWithinQuotas(at, envelope, actual);
     for (const { id } of forOneFile) if (this.tree.hasLostLastFile(id)) this.leases.delete(id);
     if (session !== null && this.leases.has(session.id)) {
       session.ackedBelow = Math.max(session.ackedBelow, ackedBelow);
@@ -138,8 +138,8 @@ export class ReferenceModel {
   }
 
   /** A command that a quota refuses leaves nothing behind: no revision, and no lease of its own. */
-  #runWithinQuotas(at: EntryPosition, command: Command, actual: Reply): Reply {
-    const reply = this.#run(at, command, actual);
+  #runWithinQuotas(at: EntryPosition, envelope: CommandEnvelope, actual: Reply): Reply {
+    const reply = this.#run(at, envelope, actual);
     if (!exceedsQuota(this.tree)) return reply;
     this.tree.rollBack();
     this.leases.delete(at.index);
@@ -148,20 +148,24 @@ export class ReferenceModel {
 
   /** Like a rejected grant, a rejected length takes no revision. */
   #isLengthRejected(actual: Reply): boolean {
-    return (
+    const revisionBefore = this.#revision - this.tree.lastCommandEvents.length;
+    const isRejected =
       actual.kind === 'refused' &&
       actual.code !== 'ERR_QUOTA_EXCEEDED' &&
-      actual.revision === this.#revision
-    );
+      actual.revision === revisionBefore;
+    if (isRejected) this.tree.rollBack();
+    return isRejected;
   }
 
-  #run(at: EntryPosition, command: Command, actual: Reply): Reply {
+  #run(at: EntryPosition, envelope: CommandEnvelope, actual: Reply): Reply {
+    const { command } = envelope;
     if (actual.kind === 'refused' && uncheckedCodes.includes(actual.code)) {
       const grantsLease = command.kind === 'enqueue' || isExpiringCount(command);
       const isLeaseRefused = grantsLease && actual.code === 'ERR_OVERLOADED';
       if (!isQuiet(command) && !isLeaseRefused) recordRejection(this.tree, actual.code);
       return this.#createRefusedReply(actual.code);
     }
+    expireNamedFiles(this.tree, envelope);
     if (isExpiringCount(command) && this.tree.fileAt(command.path) === null)
       return this.#createExpiringCounter(at, command, actual);
     switch (command.kind) {
@@ -203,7 +207,10 @@ export class ReferenceModel {
         for (const id of command.leases) if (this.leases.has(id)) this.#endLease(id);
         return this.#createAppliedReply();
       case 'expireFiles':
-        expireFiles(this.tree, command);
+        expireFiles(this.tree, command.paths, command.wallSeconds);
+        return this.#createAppliedReply();
+      case 'advanceTime':
+        this.tree.uncountedMs += Math.max(0, command.timeMs - this.tree.expiryTime);
         return this.#createAppliedReply();
       case 'checkpoint':
         // `LeaseChecker` checks deadlines by their effect.

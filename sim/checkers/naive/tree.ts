@@ -27,10 +27,13 @@ type FileVersion = { readonly revision: number; readonly file: NaiveFile | null 
  * It can therefore be read at any revision.
  */
 export class NaiveTree {
-  /** Both are those of the current command. */
+  /** These are those of the current command. */
   clusterTime = 0;
+  uncountedMs = 0;
   behaviourVersion = 0;
   readonly #events: Event[] = [];
+  /** The range of the expiry time among the states with each revision, from behaviour version 10 on. */
+  readonly #timesByRevision = new Map<number, { readonly firstMs: number; lastMs: number }>();
   readonly #versionsByPath = new Map<string, FileVersion[]>();
   /** Maps a directory to all paths below it that ever held a file. */
   readonly #everWrittenPathsByAncestor = new Map<string, Path[]>();
@@ -44,6 +47,22 @@ export class NaiveTree {
 
   get revision(): number {
     return this.#events.length;
+  }
+
+  get expiryTime(): number {
+    return this.clusterTime + this.uncountedMs;
+  }
+
+  /** Call after each entry. */
+  recordTime(behaviourVersion: number): void {
+    const timeMs = behaviourVersion >= 10 ? this.expiryTime : 0;
+    this.#timesByRevision.getOrInsert(this.revision, { firstMs: timeMs, lastMs: 0 }).lastMs =
+      timeMs;
+  }
+
+  getTimesAt(revision: number): readonly number[] {
+    const { firstMs = 0, lastMs = 0 } = this.#timesByRevision.get(revision) ?? {};
+    return [firstMs, lastMs];
   }
 
   /** The events of the last command. */
@@ -76,6 +95,13 @@ export class NaiveTree {
   delete(path: Path): void {
     const revision = this.#appendEvent('delete', path, noBytes);
     this.#versionsByPath.get(path)?.push({ revision, file: null });
+  }
+
+  expire(path: Path, wallSeconds: number): void {
+    const own = this.#authorship;
+    this.#authorship = { by: { name: '(expired)', address: '' }, wallSeconds };
+    this.delete(path);
+    this.#authorship = own;
   }
 
   nop(): void {

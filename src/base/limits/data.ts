@@ -215,8 +215,8 @@ export const dataLimits = {
   ttlMsMin: 1000,
   ttlMsMax: 31_622_400_000,
   /**
-   * While a file has a time to live, the leader writes the cluster time to the log at least this often. An
-   * election or a restore extends the file's life by up to as much.
+   * While a file has a time to live, the leader writes the time to the log at least this often. A downtime
+   * that no majority has measured extends the file's life by up to as much more.
    */
   expiryTimeIntervalMs: 60_000,
   /** Leases in one keep-alive request. A request with more is rejected. */

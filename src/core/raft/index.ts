@@ -7,7 +7,7 @@
 export { checkLog, checkRaft, checkStep } from './invariants.ts';
 export { comparePositions, entryBytes } from './log.ts';
 export { detachCommand } from './packed-entries.ts';
-export { hasQuorum } from './quorum.ts';
+export { hasQuorum, quorumValue } from './quorum.ts';
 export { Raft } from './raft.ts';
 export type {
   Entry,

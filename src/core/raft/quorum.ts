@@ -37,6 +37,10 @@ export function quorumIndex(m: Membership, getMatched: (id: NodeId) => LogIndex)
   return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));
 }
 
+/** Like `quorumIndex`, for any number that a quorum must have reached. */
+export const quorumValue = (m: Membership, getValue: (id: NodeId) => number): number =>
+  quorumIndex(m, getValue as (id: NodeId) => LogIndex);
+
 function majorityIndex(voters: readonly NodeId[], getMatched: (id: NodeId) => LogIndex): LogIndex {
   const held = voters.map(getMatched).sort((a, b) => b - a);
   return held[majority(voters.length) - 1] ?? noIndex;

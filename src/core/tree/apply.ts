@@ -13,7 +13,7 @@ import { errorFile, nodeDirectoryPath, parsePath } from '../paths/index.ts';
 import { authorize, userDenied } from './auth/authorize.ts';
 import { deleteTreeStep } from './commands/delete-tree.ts';
 import { createQueueEntry } from './commands/enqueue.ts';
-import { expireFiles, toExpiryAuthorship } from './commands/expiry.ts';
+import { advanceTime, expireFiles, expireTouchedFiles } from './commands/expiry.ts';
 import { badMutation, checkSizes, type Refusal } from './commands/guards.ts';
 import { applyMembership } from './commands/members.ts';
 import { applyWrite, count, isRefusal, noSuchLease } from './commands/operations.ts';
@@ -50,6 +50,7 @@ import {
   leaseReserveVersion,
   newestVersion,
   type Reply,
+  realTtlVersion,
 } from './types.ts';
 
 /** The result of applying a change. The previous state remains valid and unchanged. */
@@ -108,8 +109,7 @@ function applyReadable(
   envelope: CommandEnvelope,
 ): ApplyResult | Steps<ApplyResult> {
   const { command } = envelope;
-  const authorship = command.kind === 'expireFiles' ? toExpiryAuthorship(command) : envelope;
-  const draft = new Draft(state, authorship);
+  const draft = new Draft(state, envelope);
   if (change.time > state.clusterTime) draft.clusterTime = change.time;
   const cachedReply = replyWithoutRunning(draft, state, envelope);
   if (cachedReply !== null) return finish(draft, state, change, state, cachedReply);
@@ -118,6 +118,8 @@ function applyReadable(
     return finishCommand(draft, state, change, envelope, toDenial(state, command));
   draft.mayUseAnyLease = authorization === 'allowedWithAnyLease';
   if (state.quotas.size > 0 || command.kind === 'transaction') draft.prepareDiscard();
+  if (state.expiringFileCount > 0 && state.behaviourVersion >= realTtlVersion)
+    expireTouchedFiles(draft, command, envelope);
   if (isStepped(command)) return applyInSteps(draft, state, change, envelope, command);
   const outcome = applyCommand(draft, state, change, envelope, command);
   if ('guard' in command && isQuotaFile(command.path))
@@ -265,6 +267,7 @@ function finish(
     // A new leader's timestamps may be lower than its predecessor's, but cluster time never
     // decreases (T5).
     clusterTime: Math.max(before.clusterTime, time) as ClusterTime,
+    uncountedMs: draft.uncountedMs,
     files: draft.files,
     directories: draft.directories,
     filesDigest: draft.filesDigest,
@@ -342,6 +345,8 @@ function applyCommand(
     case 'expireFiles':
       expireFiles(draft, command);
       return applied(draft);
+    case 'advanceTime':
+      return advanceTime(draft, command) ?? applied(draft);
     case 'found':
       return bootstrap(draft, state, command) ?? applied(draft);
     case 'publish':

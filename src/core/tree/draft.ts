@@ -76,6 +76,7 @@ export class Draft {
   expiringFileCount: number;
   /** The time of the command that is being applied. */
   clusterTime: ClusterTime;
+  uncountedMs: number;
   quotas: DirectoryQuotas;
   etcd: EtcdState | null;
   mayUseAnyLease = false;
@@ -104,7 +105,7 @@ export class Draft {
   /** The lease that `endLease` last ended. Its files are not detached one by one, which saves a third of the time. */
   #endingLeaseId: LeaseId = noLease;
   #rollbacks: readonly (() => void)[] | null = null;
-  readonly #authorship: Authorship;
+  #authorship: Authorship;
 
   /** @param authorship  recorded on every file and event that this draft writes. */
   constructor(state: TreeState, authorship: Authorship = noAuthorship) {
@@ -115,6 +116,7 @@ export class Draft {
     this.leaseCounts = state.leaseCounts;
     this.expiringFileCount = state.expiringFileCount;
     this.clusterTime = state.clusterTime;
+    this.uncountedMs = state.uncountedMs;
     this.quotas = state.quotas;
     this.etcd = state.etcd;
     this.#etcdBefore = state.etcd;
@@ -253,6 +255,15 @@ export class Draft {
     this.#recordDelete(path, old);
     if (!isEtcdFile(old)) this.#nativeFiles = this.#nativeFiles.withoutAll([path]);
     this.#directories = this.#directories.withoutFile(path);
+  }
+
+  /** Like `delete`, for a deletion that the command's author has not asked for. */
+  deleteAs(authorship: Authorship, at: Path): void {
+    if (this.#rollbacks === null) this.prepareDiscard();
+    const own = this.#authorship;
+    this.#authorship = authorship;
+    this.delete(at);
+    this.#authorship = own;
   }
 
   /** Like `delete`, for a live key. */

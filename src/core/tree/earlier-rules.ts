@@ -22,6 +22,7 @@ import {
   expiringCountVersion,
   expiringFilesVersion,
   isExpiringCount,
+  realTtlVersion,
   sessionsVersion,
 } from './types.ts';
 
@@ -58,6 +59,7 @@ const getFirstVersion = ({ by, changeTag, command }: CommandEnvelope): number =>
     command.kind === 'enqueue' ? enqueueVersion : 0,
     isExpiringCount(command) ? expiringCountVersion : 0,
     needsExpiringFiles(command) ? expiringFilesVersion : 0,
+    command.kind === 'advanceTime' ? realTtlVersion : 0,
     changesEtcdAuth(command) ? etcdUsersVersion : 0,
     command.kind === 'etcd' ? getFirstVersionOfAction(command.action) : 0,
   );

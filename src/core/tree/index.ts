@@ -35,7 +35,7 @@ export type {
 export { addsAuthData, permissionTypes, rootName } from './auth/types.ts';
 export { findUserAccess, type UserAccess } from './auth/user-access.ts';
 export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } from './authors.ts';
-export { needsExpiringFiles } from './commands/expiry.ts';
+export { findLiveFile, getExpiryTime, needsExpiringFiles } from './commands/expiry.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { awaitsSoleWriteVersion } from './commands/transaction.ts';
 export { CursorCache } from './cursors.ts';
@@ -129,6 +129,7 @@ export {
   scanIsDirectory,
   scanItem,
   scanPage,
+  scanLiveStat,
   scanStat,
 } from './scans.ts';
 export { listSlots } from './slots.ts';
@@ -219,6 +220,7 @@ export {
   newestVersion,
   oldestServedVersion,
   previousReleaseVersion,
+  realTtlVersion,
   sessionsVersion,
 } from './types.ts';
 export {

@@ -9,6 +9,7 @@ import {
   type Path,
   rootPath,
 } from '../paths/index.ts';
+import { findLiveFile } from './commands/expiry.ts';
 import type { CursorCache } from './cursors.ts';
 import type { View } from './state.ts';
 import { bodyLength } from './storage/stored.ts';
@@ -285,6 +286,18 @@ export function* scanStat(view: View, path: Path, cursors: CursorCache | null): 
   return childCount > 0 || path === rootPath
     ? { kind: 'directory', childCount }
     : { kind: 'missing' };
+}
+
+/** Like `scanStat`, but misses a file that `findLiveFile` misses. */
+export function* scanLiveStat(
+  view: View,
+  path: Path,
+  revision: number | null,
+  cursors: CursorCache | null,
+): Scan<Stat> {
+  const stat = yield* scanStat(view, path, cursors);
+  const isOverdue = stat.kind === 'file' && findLiveFile(view, path, revision) === null;
+  return isOverdue ? { kind: 'missing' } : stat;
 }
 
 function* scanCount<T>(source: ListingSource<T>, cursors: CursorCache | null): Scan<number> {

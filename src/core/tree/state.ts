@@ -36,6 +36,11 @@ export type TreeState = {
   readonly appliedTerm: Term;
   /** The highest entry timestamp so far. T5: it never decreases. */
   readonly clusterTime: ClusterTime;
+  /**
+   * The time that `clusterTime` has not counted, because no leader ran. Their sum is the expiry time, by
+   * which files expire. It never decreases, and is 0 before `realTtlVersion`.
+   */
+  readonly uncountedMs: number;
   readonly files: FileMap;
   readonly directories: Directories;
   /** The sum of the digests of all files. */
@@ -88,6 +93,8 @@ export type View = {
   readonly leases: Pick<PathMap<VisibleLease>, 'get' | 'scan'>;
   /** These are absent in a view of a past revision. */
   readonly behaviourVersion?: number | undefined;
+  readonly clusterTime?: ClusterTime | undefined;
+  readonly uncountedMs?: number | undefined;
   readonly quotas?: Pick<DirectoryQuotas, 'list'> | undefined;
   readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
@@ -136,6 +143,7 @@ export function emptyTree(): TreeState {
     appliedIndex: noIndex,
     appliedTerm: noTerm,
     clusterTime: noTime,
+    uncountedMs: 0,
     files: new FileMap(PathMap.empty<File>(bodyLength)),
     directories: Directories.empty(),
     filesDigest: zeroDigest,

@@ -36,7 +36,7 @@ export type Write =
       readonly guard: GuardRevision;
       /** The lease to attach the file to. By default the file has no lease and does not expire. */
       readonly lease?: LeaseId;
-      /** Gives the file an expiry this long after the entry's cluster time, instead of a lease. */
+      /** Gives the file an expiry this long after the entry's expiry time, instead of a lease. */
       readonly ttlMs?: number;
     }
   | { readonly kind: 'delete'; readonly path: Path; readonly guard: GuardRevision }
@@ -155,6 +155,11 @@ export type Command =
    * `wallSeconds` is the leader's Unix time, for the history.
    */
   | { readonly kind: 'expireFiles'; readonly wallSeconds: number; readonly paths: readonly Path[] }
+  /**
+   * Raises the expiry time to `timeMs`, unless it is later already. The leader measures that time when it
+   * appends the entry. Takes no revision.
+   */
+  | { readonly kind: 'advanceTime'; readonly timeMs: number }
   /** Bootstraps a cluster: sets its identity, behaviour version, limits and initial files. */
   | {
       readonly kind: 'found';
@@ -258,12 +263,14 @@ export const directoryQuotasVersion = 8;
 export const expiringFilesVersion = 9;
 /** The behaviour version from which a transaction with one value may be as large as that value needs. */
 export const soleWriteVersion = 9;
+/** The behaviour version from which a time to live counts downtime, and no command sees an overdue file. */
+export const realTtlVersion = 10;
 /** Earlier behaviour versions are only replayed. A cluster raises itself to this one. */
 export const oldestServedVersion = 8;
 /** The highest behaviour version of the previous release, so every peer and replica supports it. */
 export const previousReleaseVersion = 9;
 /** The highest behaviour version that this release supports. */
-export const newestVersion = 9;
+export const newestVersion = 10;
 
 /**
  * The limits that `apply` enforces. They are replicated state, so they never depend on a node's

@@ -3,6 +3,7 @@
 // runs on the real system and in the deterministic simulator. The doc comments are the contract
 // that every implementation must meet.
 export type { Clock, Timer } from './clock.ts';
+export type { ClockStore } from './clock-store.ts';
 export type { Dial, Socket } from './connection.ts';
 export type { Disk, DiskFile, DiskLock, FileRange, OpenMode, ReadableFile } from './disk.ts';
 export type { DiskMaintenance, DiskSpace, LeftoverFacts } from './disk-maintenance.ts';

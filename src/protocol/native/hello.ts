@@ -30,7 +30,7 @@ import { memberAddress } from './values.ts';
  *
  * A connection uses the lower of the two sides' newest versions.
  */
-export const nativeProtocol = { newest: 18, oldest: 18 } as const;
+export const nativeProtocol = { newest: 19, oldest: 18 } as const;
 
 /** The first field of both hellos, so that other protocols are not mistaken for this one. */
 const magic = 'doozer';

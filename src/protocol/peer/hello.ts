@@ -18,7 +18,7 @@ import { proofBytes } from './proof.ts';
  * Versions of the peer protocol. A link uses the newest version that both ends support. A node does
  * not offer versions that are too old for its cluster's behaviour version.
  */
-export const peerProtocol = { newest: 12, oldest: 12 } as const;
+export const peerProtocol = { newest: 13, oldest: 12 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number =>

@@ -196,6 +196,12 @@ const nodeMessages = {
   backupConflict: kind(15, { term }),
   /** The sender has recorded a fork, which is a conflict too. */
   backupFork: kind(16, { term, fork: peerFork }),
+  /** The leader's expiry time, to which the receiver sets its own clock. */
+  time: kind(17, { term, timeMs: whole }),
+  /** Asks a voter for the expiry time by its own clock. */
+  timeWanted: kind(18, { term }),
+  /** The response to the leader of `term`. `timeMs` is `null` if the sender's clock has never been set. */
+  timeMeasured: kind(19, { term, timeMs: orNull(whole) }),
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;

@@ -32,6 +32,7 @@ export const createNodeDeps = (
   snapshotStore: store.snapshots,
   values: store.values,
   historyStore: store.historyStore,
+  clockStore: store.clockStore,
   recovered: store.recovered,
   ...loaded,
   ...createDiskSearches(store),

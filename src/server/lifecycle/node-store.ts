@@ -14,6 +14,7 @@ import {
 } from '../../base/index.ts';
 import type {
   BootHistoryStore,
+  ClockStore,
   HistoryStore,
   LogStore,
   Random,
@@ -65,6 +66,7 @@ export type NodeStore = {
   readonly historyStore?: HistoryStore;
   readonly intent?: IntentFile;
   readonly bootHistoryStore: BootHistoryStore;
+  readonly clockStore: ClockStore;
   /** Present if the node is empty, and its seeds vote on which of them bootstraps the cluster. */
   readonly seedVote?: SeedVote;
   /**
@@ -123,6 +125,12 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
   const { random } = deps.env;
   const { recovered, log, snapshots } = createMemoryLog();
   const noop = async () => {};
+  const clockStore = {
+    originMs: null as number | null,
+    async save(originMs: number): Promise<void> {
+      clockStore.originMs = originMs;
+    },
+  };
   return {
     nodeId: deps.rejoinNote?.nodeId ?? newNodeId(deps),
     lineage: null,
@@ -131,6 +139,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     snapshots,
     values: new Values(),
     bootHistoryStore: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
+    clockStore,
     rejoinNote: deps.rejoinNote ?? null,
     saveLineage: noop,
     conflict: null,
@@ -291,6 +300,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     historyStore: wal.history,
     finishRepairs: () => wal.finishRepairs(),
     bootHistoryStore: await wal.recordBoot(found.bootNumber, generateNonce(random)),
+    clockStore: await wal.openClock(),
     rejoinNote: note,
     intent: wal.intent,
     saveLineage: async (lineage, behaviourVersion) => {

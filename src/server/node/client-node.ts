@@ -13,7 +13,7 @@ export type ClientNode = Pick<
   | 'read'
   | 'keepAlive'
   | 'stateAgeMs'
-  | 'estimateClusterTime'
+  | 'estimateExpiryTime'
   | 'checkLocalRead'
   | 'waitForLocalRead'
   | 'viewAt'

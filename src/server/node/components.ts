@@ -14,6 +14,7 @@ import type { RaftOptions } from '../../core/raft/index.ts';
 import { Raft } from '../../core/raft/index.ts';
 import type {
   Clock,
+  ClockStore,
   HistoryStore,
   Logger,
   LogStore,
@@ -25,10 +26,11 @@ import { Values } from '../values/index.ts';
 import { Applier } from './applier.ts';
 import type { CommonDeps, ComponentOwner } from './common.ts';
 import { Counters } from './counters.ts';
+import { ExpiryClock } from './expiry/expiry-clock.ts';
+import { FileExpiry } from './expiry/file-expiry.ts';
 import { DigestExchange } from './integrity/digest-exchange.ts';
 import { Quarantine } from './integrity/quarantine.ts';
 import { createMemoryStartsStore, RollbackDetector } from './integrity/rollback-detector.ts';
-import { FileExpiry } from './leases/file-expiry.ts';
 import { KeepAliveForwarder } from './leases/keep-alives.ts';
 import { LeaderClock } from './leases/leader-clock.ts';
 import { LeaderLeases } from './leases/leases.ts';
@@ -107,6 +109,8 @@ export class Components implements CommonDeps {
   readonly logReplay: LogReplay;
   readonly revisionWaiters: RevisionWaiters;
   readonly leases: LeaderLeases = new LeaderLeases(this);
+  readonly clockStore: ClockStore | null;
+  readonly expiryClock: ExpiryClock = new ExpiryClock(this);
   readonly fileExpiry: FileExpiry = new FileExpiry(this);
   readonly keepAlives: KeepAliveForwarder = new KeepAliveForwarder(this);
   readonly snapshotSender: SnapshotSender = new SnapshotSender(this);
@@ -153,6 +157,7 @@ export class Components implements CommonDeps {
     this.forgottenViews = deps.countCollections
       ? new ForgottenViews(this, deps.countCollections)
       : null;
+    this.clockStore = deps.clockStore ?? null;
     this.links = links;
     this.log = deps.log;
     this.snapshotStore = deps.snapshotStore;
@@ -168,7 +173,10 @@ export class Components implements CommonDeps {
     this.peers = new Peers(this.id, links, 2 * electionTimeoutTicks * tickMs);
     this.outbox = new Outbox(
       links,
-      (to) => this.backupRelay.takeMessageFor(to) ?? this.digestExchange.takeMessageFor(to),
+      (to) =>
+        this.expiryClock.takeMessageFor(to) ??
+        this.backupRelay.takeMessageFor(to) ??
+        this.digestExchange.takeMessageFor(to),
     );
     const store =
       deps.bootHistoryStore ?? createMemoryStartsStore(bootNumber, encodeBase32(random.bytes(10)));

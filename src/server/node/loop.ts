@@ -43,6 +43,8 @@ export class Loop {
   readonly #deferredAppends: DeferredAppends;
   readonly #commitNotices: CommitNotices;
   #inbox: Input[] = [];
+  /** The latest request of each follower for a read barrier, while the leader must not confirm one. */
+  readonly #heldReadRequests = new Map<NodeId, Input>();
   #dueTickCount = 0;
   #isScheduled = false;
   #isIterating = false;
@@ -123,6 +125,7 @@ export class Loop {
     const { backupRelay, links, rollbackDetector, writes } = this.#components;
     if (links.getProtocolVersion(peer) === null) rollbackDetector.onPeerDisconnected(peer);
     backupRelay.onLinkClosed(peer);
+    this.#components.expiryClock.onLinkClosed(peer);
     writes.onLinkClosed(peer);
     this.queueRaftInput({ kind: 'linkClosed', peer });
   }
@@ -248,7 +251,7 @@ export class Loop {
    */
   #stepQueuedInputs(): void {
     const { raft, clock, applier, quarantine, membershipChanges, writes, reads } = this.#components;
-    const { snapshotReceiver } = this.#components;
+    const { expiryClock, snapshotReceiver } = this.#components;
     snapshotReceiver.discardIfPassedToCore();
     if (quarantine.tryReplaceState()) this.#notifyWaiters();
     const { index } = applier.applied;
@@ -257,13 +260,22 @@ export class Loop {
     const inputs = this.#inbox;
     this.#deferredAppends.releaseInto(inputs);
     this.#inbox = [];
-    for (const input of inputs) raft.step(input);
+    if (this.#heldReadRequests.size > 0) {
+      inputs.unshift(...this.#heldReadRequests.values());
+      this.#heldReadRequests.clear();
+    }
+    for (const input of inputs) {
+      const isRead = input.kind === 'message' && input.message.kind === 'readRequest';
+      if (isRead && expiryClock.holdsReads) this.#heldReadRequests.set(input.from, input);
+      else raft.step(input);
+    }
     const snapshot = snapshotReceiver.takeRaftInput();
     if (snapshot !== null) raft.step(snapshot);
     for (const input of membershipChanges.takeInputs()) raft.step(input);
     const nowMs = clock.now();
+    expiryClock.appendIfDue();
     writes.submit(nowMs);
-    if (reads.needsBarrier && nowMs >= this.#readRetryAtMs) {
+    if (reads.needsBarrier && nowMs >= this.#readRetryAtMs && !expiryClock.holdsReads) {
       raft.step({ kind: 'read', requestId: reads.startBarrier() });
     }
     for (; this.#dueTickCount > 0; this.#dueTickCount--) raft.step({ kind: 'tick' });
@@ -321,6 +333,7 @@ export class Loop {
     reads.onApplied(applied.index, state);
     revisionWaiters.onRevisionReached(state.revision);
     feed.notifyWaiters();
+    this.#components.expiryClock.poll();
     this.#notifications.onTreeStateChanged(state);
     snapshotWriter.onApplied();
     if (snapshotWriter.isDue) snapshotWriter.startWrite();
@@ -396,6 +409,10 @@ export class Loop {
         return this.#components.peerCopies.onRequest(from, message);
       case 'valuesFound':
         return this.#components.peerCopies.onResponse(message);
+      case 'time':
+      case 'timeWanted':
+      case 'timeMeasured':
+        return this.#components.expiryClock.onMessage(from, message);
       case 'unlinked':
         return this.#components.linkReports.onReport(from, message.voters);
       case 'backupConflict':

@@ -300,12 +300,9 @@ export class Node {
     return this.#localReadGate.wait(path, isBrief, onEnded);
   }
 
-  /** Returns the cluster time. Only the leader knows it, so another node counts on from its last entry. */
-  estimateClusterTime(): number {
-    const { applier, clock, clusterTime, leadingTerm } = this.#components;
-    if (leadingTerm !== null) return clusterTime();
-    const elapsedMs = Math.min(clock.now() - applier.appliedAtMs, limits.expiryTimeIntervalMs);
-    return applier.state.clusterTime + Math.floor(elapsedMs);
+  /** Returns the time by which files expire, as well as this node knows it. */
+  estimateExpiryTime(): number {
+    return this.#components.expiryClock.estimate();
   }
 
   /** Returns this node's latest state, which may be stale. See `checkLocalRead`. */
@@ -578,6 +575,8 @@ export class Node {
     if (nowMs >= this.#nextHistorySweepAtMs) {
       this.#nextHistorySweepAtMs = nowMs + sweepEveryMs;
       applier.evictExpiredHistory();
+      const isReplica = this.#components.options.isLogCommitted === true;
+      this.#components.expiryClock.onSecond(isReplica ? this.stateAgeMs() : null);
       this.#components.snapshotWriter.tick();
       this.#components.valueMaintenance.tick(nowMs);
       this.#components.valueRepair.tick(nowMs);
@@ -629,6 +628,7 @@ export class Node {
     const parts = this.#components;
     const { raft, writes, reads, membershipChanges } = parts;
     parts.lagTracker.sample(raft, parts.liveness.awakeMs(nowMs));
+    parts.expiryClock.poll();
     if (!parts.applier.isLargeEntryDelayingRequests(nowMs)) {
       writes.expireAndResend(nowMs, raft.term, parts.liveness.linkProgressAtMs);
       reads.expire(nowMs, () => unavailableError('quorum'));
@@ -680,6 +680,7 @@ export class Node {
     parts.valueRepair.stop();
     await parts.valueWork.stop();
     await parts.historySaver.stop();
+    await parts.expiryClock.stop();
     await parts.rollbackDetector.stop();
   }
 

@@ -11,6 +11,7 @@ import type { SavedHistory } from '../../core/watch/index.ts';
 import type {
   BootHistoryStore,
   Clock,
+  ClockStore,
   HistoryStore,
   Logger,
   LogStore,
@@ -115,10 +116,12 @@ export type NodeDeps = {
   readonly bootHistoryStore?: BootHistoryStore;
   readonly links: PeerLinks;
   /**
-   * Returns wall-clock time in ms since the Unix epoch. It is only reported, and no decision
-   * depends on it.
+   * Returns wall-clock time in ms since the Unix epoch. It is reported, and measures how long the node
+   * was stopped. No other decision depends on it.
    */
   readonly wallMs?: () => number;
+  /** If omitted, the node cannot measure how long it was stopped. */
+  readonly clockStore?: ClockStore | undefined;
   /** See `Host.countCollections`. */
   readonly countCollections?: (() => number) | undefined;
   /** Omitted if this node was started without a backup. */

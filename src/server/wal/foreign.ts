@@ -35,6 +35,7 @@ export async function rejectForeignFiles(disk: Disk): Promise<void> {
     dataDirNames.hardState,
     dataDirNames.starts,
     dataDirNames.history,
+    dataDirNames.clock,
     dataDirNames.replica,
     dataDirNames.reserve,
   ]) {
@@ -55,8 +56,9 @@ export async function rejectForeignFiles(disk: Disk): Promise<void> {
 export async function clearForRestore(disk: Disk): Promise<void> {
   const known = ['lost+found', `${dataDirNames.identity}.part`];
   if (await hasUnfinishedRestore(disk)) {
-    const { hardState, identity, log, reserve, snapshots, values } = dataDirNames;
-    for (const name of [hardState, log, reserve, snapshots, values]) await disk.remove(name);
+    const { clock, hardState, identity, log, reserve, snapshots, values } = dataDirNames;
+    for (const name of [clock, `${clock}.part`, hardState, log, reserve, snapshots, values])
+      await disk.remove(name);
     // A node that was refused a start may have written these first.
     known.push(identity, 'peers', 'tls', ...Object.values(securityMarks));
   }

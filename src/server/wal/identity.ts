@@ -41,6 +41,7 @@ const format = { magic: 'dzr-node', version: 1 };
  * misread.
  */
 const formats = [
+  { ...format, version: 10, from: 10 },
   { ...format, version: 9, from: 9 },
   { ...format, version: 8, from: 8 },
   { ...format, version: 7, from: 7 },

@@ -106,6 +106,7 @@ const movedNames = [
   dataDirNames.unmerged,
   dataDirNames.starts,
   dataDirNames.reverts,
+  dataDirNames.clock,
   dataDirNames.conflict,
   dataDirNames.hardState,
   dataDirNames.identity,

@@ -15,6 +15,7 @@ import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import type {
   BootHistoryStore,
   Clock,
+  ClockStore,
   Disk,
   DiskLock,
   Logger,
@@ -24,6 +25,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts, RevertRecord } from '../../protocol/index.ts';
 import { ValueFiles, type ValueOptions, Values, valueDefaults } from '../values/index.ts';
+import { openClockFile } from './clock-file.ts';
 import { encodeConflict, readConflict, type StoredConflict } from './conflict.ts';
 import { openExisting, syncSubdirectory, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
@@ -426,6 +428,10 @@ export class Wal {
 
   openSeedVote(seeds: readonly string[]): Promise<SeedVote> {
     return SeedVote.open(this.#disk, seeds, this.#smallFiles);
+  }
+
+  openClock(): Promise<ClockStore> {
+    return openClockFile(this.#disk, this.#smallFiles);
   }
 
   readReverts(): Promise<RevertRecord> {

@@ -31,7 +31,7 @@ describe('bootstrap', () => {
     expect(events.map(({ path }) => path)).toEqual(['/ctl/name', '/ctl/cal/0']);
     expect(driver.state).toMatchObject({
       name: 'local',
-      behaviourVersion: 9,
+      behaviourVersion: 10,
       lineage: { epoch: 1 },
     });
     expect(driver.found({ '/x': '' }).reply).toMatchObject({ kind: 'refused', revision: 3 });

@@ -6,6 +6,7 @@ import {
   decodeReply,
   encodeReply,
   encodeSnapshot,
+  findLiveFile,
   formatStateDigest,
   treeUsage,
 } from '../../../src/core/tree/index.ts';
@@ -87,8 +88,8 @@ test.each([
   expect([deadlineOf('/a'), driver.state.expiringFileCount]).toEqual([1000, 1]);
 });
 
-test('a write can adopt an expiry until its deadline, and keep its own after that', () => {
-  const { run, leaseOf, deadlineOf } = createTree();
+test('a write can adopt an expiry until its deadline, and under version 9 keep its own after that', () => {
+  const { run, leaseOf, deadlineOf } = createTree(9);
   run(setOf('/a', { ttlMs: 1000 }));
   const lease = leaseOf('/a');
   run(setOf('/b', { lease }), 999);
@@ -98,6 +99,63 @@ test('a write can adopt an expiry until its deadline, and keep its own after tha
     code: 'ERR_NO_LEASE',
     detail: expect.stringContaining('has passed'),
   });
+});
+
+test('advanceTime brings the deadlines of files closer, never backwards, and leaves the cluster time alone', () => {
+  const { driver, run, deadlineOf } = createTree();
+  run(setOf('/a', { ttlMs: 9000 }), 1000);
+  for (const timeMs of [10_000, 5000]) run({ kind: 'advanceTime', timeMs }, 2000);
+  run(setOf('/b', { ttlMs: 1000 }));
+  expect([deadlineOf('/b'), driver.state.clusterTime]).toEqual([11_000, 2000]);
+  expect(driver.command(expireOf('/a', '/b')).events.map(({ path }) => path)).toEqual(['/a']);
+  expect(run({ kind: 'advanceTime', timeMs: 2 ** 52 }).kind).toBe('refused');
+});
+
+const absent = { kind: 'exists', path: '/d/n', exists: false };
+const create = { kind: 'create', prefix: '/d/n/', body };
+
+test.each([
+  ['a count', countOf({ path: '/d/n', ttlMs: 5000 }), { value: 1, leftMs: 5000 }],
+  ['a creation', setOf('/d/n', { guard: 0 }), { kind: 'applied' }],
+  ['a write below it', setOf('/d/n/x'), { kind: 'applied' }],
+  ['a new name below it', create, { kind: 'applied' }],
+  ['a write in place of its directory', setOf('/d'), { kind: 'applied' }],
+  ['a condition', { ...transactionOf(), compares: [absent] }, { succeeded: true }],
+  ['a read', transactionOf({ kind: 'get', path: '/d/n' }), { results: [{ file: null }] }],
+])('T12: %s does not see an overdue file, whose deletion comes first', (_, command, expected) => {
+  const [current, early, previous] = [createTree(), createTree(), createTree(9)];
+  for (const { run } of [current, early, previous]) run(setOf('/d/n', { ttlMs: 1000 }));
+  const { events, reply } = current.driver.command(command, 1000);
+  expect(reply).toMatchObject(expected);
+  expect(events[0]).toMatchObject({ kind: 'delete', path: '/d/n', by: { name: '(expired)' } });
+  expect(events.slice(1).map(({ by }) => by)).not.toContainEqual(events[0].by);
+  expect(early.run(command, 999)).not.toMatchObject(expected);
+  expect(previous.run(command, 1000)).not.toMatchObject(expected);
+});
+
+test('T12: a rejected write leaves an overdue file to the leader, and no read of the latest state sees it', () => {
+  const { driver, run, leaseOf } = createTree();
+  run(setOf('/a', { ttlMs: 1000 }));
+  run({ kind: 'nop' }, 999);
+  expect(findLiveFile(driver.state, '/a', null)).not.toBeNull();
+  expect(run(setOf('/a', { lease: leaseOf('/a') }), 1000).code).toBe('ERR_NO_LEASE');
+  expect(findLiveFile(driver.state, '/a', null)).toBeNull();
+  expect(findLiveFile(driver.state, '/a', driver.state.revision)).not.toBeNull();
+});
+
+test('a directory with a live file stays in the way of a write', () => {
+  const { driver, run } = createTree();
+  run(setOf('/d/a', { ttlMs: 1000 }));
+  run(setOf('/d/b', { ttlMs: 2000 }));
+  expect(run(setOf('/d'), 1000).code).toBe('ERR_IS_DIRECTORY');
+  expect(driver.state.expiringFileCount).toBe(2);
+});
+
+test('under behaviour version 9, advanceTime has the same effect as an unreadable command in 0.11.0', () => {
+  const [current, released] = [createTree(9), createTree(9)];
+  current.run({ kind: 'advanceTime', timeMs: 5000 });
+  released.run({ kind: 'unreadable' });
+  expect(formatStateDigest(current.driver.state)).toBe(formatStateDigest(released.driver.state));
 });
 
 test('a counter keeps its first deadline, and only a window ends a permanent one', () => {
@@ -128,6 +186,7 @@ test('a snapshot keeps the expiries, and the remaining time in saved replies', (
     driver.ask(count, session, 1),
     driver.ask(transactionOf(count, create), session, 2),
   ];
+  run({ kind: 'advanceTime', timeMs: 70 });
   run(setOf('/gone', { ttlMs: 1000 }));
   run(expireOf('/gone'), 1000);
   const decoder = createSnapshotDecoder();

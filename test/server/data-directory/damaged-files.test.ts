@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import type { Machine } from '../../../sim/machine.ts';
 import { utf8 } from '../../../src/base/index.ts';
 import { emptyRevertRecord } from '../../../src/protocol/index.ts';
+import { encodeClock } from '../../../src/server/wal/clock-file.ts';
 import { encodeConflict } from '../../../src/server/wal/conflict.ts';
 import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { IntentFile } from '../../../src/server/wal/intent.ts';
@@ -81,10 +82,11 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
     await site.untilHealthy();
     return { victim };
   },
-  async reverts(site, size) {
+  async smallFiles(site, size) {
     const { victim } = await scenes.member(site, size);
     await site.stop(victim);
     site.putFile(victim, 'reverts', wrapRevertRecord(emptyRevertRecord));
+    site.putFile(victim, 'clock', encodeClock(0));
     await site.start(victim);
     await site.untilHealthy();
     return { victim };

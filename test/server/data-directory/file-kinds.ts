@@ -8,7 +8,7 @@ export type Scene =
   | 'rejoining'
   | 'seed'
   | 'conflict'
-  | 'reverts'
+  | 'smallFiles'
   | 'interrupted'
   | 'daemon';
 
@@ -73,6 +73,7 @@ export const fileKinds: readonly FileKind[] = [
     isExpendable: true,
   },
   { name: 'history', pattern: /^history$/, scene: 'member' },
+  { name: 'clock', pattern: /^clock$/, scene: 'smallFiles' },
   { name: 'the reserves', pattern: /^reserve(\.start)?$/, scene: 'member' },
   {
     name: 'headroom/',
@@ -116,7 +117,7 @@ export const fileKinds: readonly FileKind[] = [
   },
   { name: 'seed-vote', pattern: /^seed-vote$/, scene: 'seed' },
   { name: 'conflict', pattern: /^conflict$/, scene: 'conflict' },
-  { name: 'reverts', pattern: /^reverts$/, scene: 'reverts' },
+  { name: 'reverts', pattern: /^reverts$/, scene: 'smallFiles' },
   { name: 'unmerged', isExpendable: true, pattern: /^unmerged$/, scene: 'member' },
   { name: 'unfinished', pattern: /^unfinished$/, scene: 'interrupted' },
   { name: 'lock', pattern: /^lock$/, scene: 'daemon' },

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
-import { ExpiryIndex } from '../../../src/server/node/leases/expiry-index.ts';
+import { ExpiryIndex } from '../../../src/server/node/expiry/expiry-index.ts';
 
 test('holds every file before its horizon, and yields each once it is due', () => {
   const { below } = createPrng(7);

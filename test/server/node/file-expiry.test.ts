@@ -26,7 +26,7 @@ const exists = (cluster: Cluster, letter: string, path: string) =>
 const lastIndex = (cluster: Cluster): number => cluster.status('A').raft.lastPosition.index;
 const leftMsAt = (cluster: Cluster, letter: string, path: string): number => {
   const node = cluster.node(letter);
-  return getLeftMs(node.view().files.get(path).lease, node.estimateClusterTime());
+  return getLeftMs(node.view().files.get(path).lease, node.estimateExpiryTime());
 };
 
 test('deletes a file just after its time, counted from its last write', async () => {
@@ -58,16 +58,17 @@ test('keeps the remaining time through elections, restarts and a new member', as
   expect(cluster.clock.now() - sentMs).toBeGreaterThanOrEqual(40_000);
 });
 
-test('does not count the time in which the cluster is down', async () => {
-  const cluster = await Cluster.of('A');
-  await run(cluster, 'A', setOf('/a', 5000));
-  await cluster.kill('A');
-  await cluster.run(minuteMs);
-  cluster.start('A');
-  await cluster.newLeader();
-  await cluster.run(3000);
-  expect(exists(cluster, 'A', '/a')).toBe(true);
-  await cluster.until(() => !exists(cluster, 'A', '/a'), 'the file expires', 3000);
+test('keeps up with 1,200 files a second on disks that take 30 ms to sync', async () => {
+  const cluster = await Cluster.of('ABC');
+  for (const letter of 'ABC') cluster.store(letter).saveMs = 30;
+  for (let step = 0; step < 60; step++) {
+    const ifTrue = Array.from({ length: 120 }, (_, i) => setOf(`/${step}/${i}`, 1000));
+    cluster.propose('A', { kind: 'transaction', compares: [], ifTrue, ifFalse: [] });
+    await cluster.run(100);
+    // These are the files of the last second and a half.
+    expect(cluster.node('A').view().expiringFileCount).toBeLessThan(1800);
+  }
+  expect(exists(cluster, 'A', '/55/0')).toBe(true);
 });
 
 test('writes one entry a minute while the next expiry is over an hour away, and then none', async () => {

@@ -98,6 +98,7 @@ class LoopHarness {
       revisionWaiters: { onRevisionReached: () => {} },
       feed: { recordCommitted: () => {}, notifyWaiters: () => {} },
       owner: { tickSingly: () => {}, onFatalError: (error: unknown) => this.failures.push(error) },
+      expiryClock: { holdsReads: false, appendIfDue: () => {}, poll: () => {} },
       quarantine: { tryReplaceState: () => false, onStateReplaced: () => {} },
       membershipChanges: { takeInputs: () => [] },
       stateAge: { commitTracker: { onCommitted: () => {} } },

@@ -52,6 +52,7 @@ class WritesHarness {
       diskSpace: { isFull: false, refusesGrowth: false },
       applier: { state: emptyTree() },
       wallMs: null,
+      expiryClock: { holdsWrites: false, prefixTime: (commands) => commands },
       createRequestId: () => this.proposed.length + 1,
       quota: {
         admit: () => 0,

@@ -31,8 +31,8 @@ test('tells the operator of an older peer what to do, within the size of a close
 });
 
 test('rejects a later peer that needs a later version, and names both ranges', () => {
-  const later = { ...peer, version: 14, oldestVersion: 13 };
-  expect(checkHellos(helloAt(8), later)).toContain('peer speaks 13 to 14, this node 12 to 12');
+  const later = { ...peer, version: 15, oldestVersion: 14 };
+  expect(checkHellos(helloAt(8), later)).toContain('peer speaks 14 to 15, this node 12 to 13');
 });
 
 test('closes an existing link to an older release when the behaviour version is raised', () => {

@@ -317,7 +317,12 @@ export const sessions = [
     source: 'etcd#15247',
     wanted: { expiry: true },
     file: 'src/core/tree/commands/expiry.ts',
-    edits: [[' && getDeadline(lease) <= draft.clusterTime) draft', ') draft']],
+    edits: [
+      [
+        'if (isDue(draft.files.get(path), getExpiryTime(draft)))',
+        'if (isDue(draft.files.get(path), Infinity))',
+      ],
+    ],
   },
   {
     id: 'file-expires-early',
@@ -326,5 +331,48 @@ export const sessions = [
     wanted: { expiry: true },
     file: 'src/server/node/leases/leader-clock.ts',
     edits: [['this.#baseTime + elapsedMs', 'this.#baseTime + 2 * elapsedMs']],
+  },
+  {
+    id: 'expiry-trusts-leader-clock',
+    bug: 'a new leader measures a downtime by its own clock alone',
+    source: 'ADR 50',
+    wanted: { expiry: true },
+    file: 'src/server/node/expiry/expiry-clock.ts',
+    test: 'test/server/node/expiry-clock.test.ts',
+    edits: [
+      ['if (voter === id) return this.#own.read();', 'if (id !== null) return this.#own.read();'],
+    ],
+  },
+  {
+    id: 'expiry-trusts-latest-clock',
+    bug: 'the leader takes the later of two clocks that disagree',
+    source: 'ADR 50',
+    wanted: { expiry: true },
+    file: 'src/server/node/expiry/agreed-time.ts',
+    test: 'test/server/node/expiry-clock.test.ts',
+    edits: [
+      [
+        '{ timeMs, isFinal: latestMs - timeMs <= agreementMs }',
+        '{ timeMs: latestMs, isFinal: true }',
+      ],
+    ],
+  },
+  {
+    id: 'write-before-downtime-is-logged',
+    bug: 'a new leader appends writes before it has measured the downtime, which then shortens their lives',
+    source: 'ADR 50',
+    wanted: { expiry: true },
+    file: 'src/server/node/writes/writes.ts',
+    test: 'test/server/node/expiry-clock.test.ts',
+    edits: [['this.#deps.expiryClock.holdsWrites || ', '']],
+  },
+  {
+    id: 'read-before-downtime-is-logged',
+    bug: 'a new leader confirms reads before it has logged the downtime, so they see expired files',
+    source: 'ADR 50',
+    wanted: { expiry: true },
+    file: 'src/server/node/expiry/expiry-clock.ts',
+    test: 'test/server/node/expiry-clock.test.ts',
+    edits: [["phase.kind !== 'running' && this.#hasExpiringFiles", 'false']],
   },
 ];

@@ -8,12 +8,49 @@ import {
   limits,
   toExpiry,
 } from '../../../base/index.ts';
+import { isBelow, type Path, parsePath, sequencePath } from '../../paths/index.ts';
 import { internAuthor } from '../authors.ts';
 import type { Draft } from '../draft.ts';
-import type { Authorship, Command, File, Operation } from '../types.ts';
+import type { TreeState, View } from '../state.ts';
+import { findAncestorFile } from '../storage/namespace.ts';
+import {
+  type Authorship,
+  type Command,
+  type File,
+  type Operation,
+  realTtlVersion,
+} from '../types.ts';
 import { badMutation, type Refusal } from './guards.ts';
 
-type ExpireFiles = Extract<Command, { kind: 'expireFiles' }>;
+type OfKind<Kind extends Command['kind']> = Extract<Command, { kind: Kind }>;
+type Times = Pick<TreeState, 'clusterTime' | 'uncountedMs'>;
+
+/** About 3,000 years, which keeps every expiry a safe integer. */
+const expiryTimeMsMax = 1e14;
+/** A write replaces a directory of up to this many overdue files. A larger one waits for `expireFiles`. */
+const replacedFilesMax = 128;
+
+/** Returns the time by which files expire. */
+export const getExpiryTime = ({ clusterTime, uncountedMs }: Times): number =>
+  clusterTime + uncountedMs;
+
+const isDue = (file: File | undefined, timeMs: number): boolean =>
+  file !== undefined && isExpiry(file.lease) && getDeadline(file.lease) <= timeMs;
+
+/**
+ * Returns true if the file only awaits its deletion, so that the next command would not see it. A view of a
+ * past revision has no such files.
+ */
+const isOverdue = (
+  { behaviourVersion = 0, clusterTime, uncountedMs = 0 }: View,
+  file: File,
+): boolean => behaviourVersion >= realTtlVersion && isDue(file, (clusterTime ?? 0) + uncountedMs);
+
+/** Like `fileAt`, but a read of the latest state, which names no revision, misses an overdue file. */
+export function findLiveFile(view: View, path: Path, revision: number | null): File | null {
+  const file = view.files.get(path);
+  return file === undefined || (revision === null && isOverdue(view, file)) ? null : file;
+}
 
 /** Returns true if the command exists only from `expiringFilesVersion` on. */
 export function needsExpiringFiles(command: Command | Operation): boolean {
@@ -23,16 +60,16 @@ export function needsExpiringFiles(command: Command | Operation): boolean {
 }
 
 /** Returns the expiry of a file that is written now. */
-export function toNewExpiry({ clusterTime }: Draft, ttlMs: number): LeaseId | Refusal {
+export function toNewExpiry(draft: Draft, ttlMs: number): LeaseId | Refusal {
   const { ttlMsMax, ttlMsMin } = limits;
   return ttlMs >= ttlMsMin && ttlMs <= ttlMsMax
-    ? toExpiry(clusterTime + ttlMs)
+    ? toExpiry(getExpiryTime(draft) + ttlMs)
     : badMutation(`A ttl must be from ${ttlMsMin} to ${ttlMsMax} ms, not ${ttlMs}`);
 }
 
-/** A write may keep the expiry of its file even after the deadline, but adopt only one that lies ahead. */
+/** A write may keep the expiry of its file, but adopt only one that lies ahead. */
 export function checkExpiry(draft: Draft, old: File | undefined, expiry: LeaseId): Refusal | null {
-  const leftMs = getLeftMs(expiry, draft.clusterTime);
+  const leftMs = getLeftMs(expiry, getExpiryTime(draft));
   if (old?.lease === expiry || (leftMs > 0 && leftMs <= limits.ttlMsMax)) return null;
   const detail = `The expiry ${expiry} ${leftMs > 0 ? 'is more than 366 days away' : 'has passed'}`;
   return { code: 'ERR_NO_LEASE', errorFileText: 'no such lease', detail };
@@ -40,22 +77,66 @@ export function checkExpiry(draft: Draft, old: File | undefined, expiry: LeaseId
 
 /** Returns the time until a file with this expiry or lease ends, which for a lease is an upper bound. */
 export function measureLeftMs(draft: Draft, id: LeaseId): number {
-  if (isExpiry(id)) return getLeftMs(id, draft.clusterTime);
+  if (isExpiry(id)) return getLeftMs(id, getExpiryTime(draft));
   const { deadline = null, lengthMs = 0 } = draft.lease(id) ?? {};
   return deadline === null
     ? lengthMs
     : Math.min(lengthMs, Math.max(0, deadline - draft.clusterTime));
 }
 
-export const toExpiryAuthorship = ({ wallSeconds }: ExpireFiles): Authorship => ({
-  by: internAuthor(expiryAuthorName, ''),
-  wallSeconds,
-});
+export function advanceTime(draft: Draft, { timeMs }: OfKind<'advanceTime'>): Refusal | null {
+  if (timeMs > expiryTimeMsMax) return badMutation(`The time ${timeMs} is too late`);
+  draft.uncountedMs = Math.max(draft.uncountedMs, timeMs - draft.clusterTime);
+  return null;
+}
 
-/** T11: deletes only the files whose deadline has passed, because any may have been written since the proposal. */
-export function expireFiles(draft: Draft, { paths }: ExpireFiles): void {
-  for (const path of paths) {
-    const lease = draft.files.get(path)?.lease ?? 0;
-    if (isExpiry(lease) && getDeadline(lease) <= draft.clusterTime) draft.delete(path);
+type WallTime = Pick<Authorship, 'wallSeconds'>;
+
+/** T11: deletes the file only if its deadline has passed. */
+function expireIfDue(draft: Draft, path: Path, { wallSeconds }: WallTime): void {
+  if (isDue(draft.files.get(path), getExpiryTime(draft)))
+    draft.deleteAs({ by: internAuthor(expiryAuthorName, ''), wallSeconds }, path);
+}
+
+/** Any of the files may have been written since the proposal. */
+export function expireFiles(draft: Draft, command: OfKind<'expireFiles'>): void {
+  for (const path of command.paths) expireIfDue(draft, path, command);
+}
+
+/** T12: deletes the overdue files that the command would see, before it runs. */
+export function expireTouchedFiles(draft: Draft, command: Command | Operation, at: WallTime): void {
+  switch (command.kind) {
+    case 'get':
+      return expireIfDue(draft, command.path, at);
+    case 'set':
+    case 'delete':
+    case 'count':
+      return clearPath(draft, command.path, at);
+    case 'create':
+    case 'enqueue': {
+      const path = parsePath(sequencePath(command.prefix, draft.revision + 1));
+      return void (path !== null && clearPath(draft, path, at));
+    }
+    case 'transaction':
+      for (const { path } of command.compares) expireIfDue(draft, path, at);
+      for (const operation of command.ifTrue) expireTouchedFiles(draft, operation, at);
+      for (const operation of command.ifFalse) expireTouchedFiles(draft, operation, at);
   }
+}
+
+/** Deletes what is overdue at `path`, or would prevent a file there. */
+function clearPath(draft: Draft, path: Path, at: WallTime): void {
+  if (draft.files.has(path)) return expireIfDue(draft, path, at);
+  if (draft.directories.has(path)) return clearDirectory(draft, path, at);
+  const ancestor = findAncestorFile(draft, path);
+  if (ancestor !== null) expireIfDue(draft, ancestor, at);
+}
+
+function clearDirectory(draft: Draft, directory: Path, at: WallTime): void {
+  const paths: Path[] = [];
+  for (const [path, file] of draft.files.entries(directory)) {
+    if (!isBelow(path, directory)) break;
+    if (!isDue(file, getExpiryTime(draft)) || paths.push(path) > replacedFilesMax) return;
+  }
+  for (const path of paths) expireIfDue(draft, path, at);
 }

@@ -58,6 +58,7 @@ import {
   type File,
   laterLimits,
   newestVersion,
+  realTtlVersion,
   sessionsVersion,
   type TreeLimits,
 } from '../types.ts';
@@ -488,6 +489,7 @@ export function readHeader(reader: ByteReader): SnapshotHeader {
   const appliedIndex = logIndex(reader.varint());
   const appliedTerm = term(reader.varint());
   const time = clusterTime(reader.varint());
+  const uncountedMs = behaviourVersion >= realTtlVersion ? reader.varint() : 0;
   const currentRevision = revision(reader.varint());
   const lineage = readFlag(reader) ? readLineage(reader) : null;
   const name = reader.text();
@@ -508,6 +510,7 @@ export function readHeader(reader: ByteReader): SnapshotHeader {
       appliedIndex,
       appliedTerm,
       clusterTime: time,
+      uncountedMs,
       revision: currentRevision,
       lineage,
       name,

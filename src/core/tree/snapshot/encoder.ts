@@ -16,6 +16,7 @@ import {
   expiringFilesVersion,
   laterLimits,
   leaseReserveVersion,
+  realTtlVersion,
   sessionsVersion,
 } from '../types.ts';
 import { ByteWriter } from './bytes.ts';
@@ -55,12 +56,14 @@ import { writeReply } from './replies.ts';
  * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
  * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
  *
- * Formats 5 to 8 are used in behaviour versions 6 to 9, and have the same local form. Format 7 adds the
- * quotas. In format 8, a file's lease may be an expiry (`base/expiry.ts`), which has no record.
+ * Formats 5 to 9 are used in behaviour versions 6 to 10, and have the same local form. Format 7 adds the
+ * quotas. In format 8, a file's lease may be an expiry (`base/expiry.ts`), which has no record. Format 9
+ * adds the uncounted time after the cluster time.
  */
-export const newestSnapshotFormat = 8;
+export const newestSnapshotFormat = 9;
 
 export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= realTtlVersion) return 9;
   if (behaviourVersion >= expiringFilesVersion) return 8;
   if (behaviourVersion >= changePurposesVersion) return 7;
   if (behaviourVersion >= expiringCountVersion) return 6;
@@ -213,6 +216,7 @@ function encodeHeader(state: TreeState): Uint8Array {
   writer.varint(state.appliedIndex);
   writer.varint(state.appliedTerm);
   writer.varint(state.clusterTime);
+  if (state.behaviourVersion >= realTtlVersion) writer.varint(state.uncountedMs);
   writer.varint(state.revision);
   writer.byte(lineage === null ? 0 : 1);
   if (lineage !== null) {

@@ -247,7 +247,7 @@ function createFileCard(
       by: by && { client: formatClient(by), timeMs: wallSeconds * 1000 },
       etcd,
       hasForeignLease: file.lease !== noLease && !isExpiring && lease === undefined,
-      ...(isExpiring && { leftMs: getLeftMs(file.lease, node.estimateClusterTime()) }),
+      ...(isExpiring && { leftMs: getLeftMs(file.lease, node.estimateExpiryTime()) }),
       lease:
         lease === undefined
           ? null

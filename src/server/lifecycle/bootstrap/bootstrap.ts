@@ -56,10 +56,7 @@ export type Bootstrapped = { readonly store: NodeStore; readonly state?: TreeSta
 export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Promise<Bootstrapped> {
   // This deletes the value files of an interrupted attempt.
   await loadState(store);
-  const backup = new BackupSearch(
-    { deps, nodeId: store.nodeId, values: store.values, intent: store.intent },
-    deps.shutdownSignal,
-  );
+  const backup = new BackupSearch({ ...store, deps }, deps.shutdownSignal);
   const restored = await restoreAlone(deps, backup).finally(() => backup.close());
   if (restored !== null) return { store: await saveRestored(restored, store) };
   return saveNewCluster(deps, store);

@@ -144,10 +144,7 @@ export class Joiner {
 
   #discover<T>(run: (context: DiscoveryContext) => Promise<T>): Promise<T> {
     const { instanceDeps: deps, node, store, belongsToCluster, signal } = this.#deps;
-    const backup = new BackupSearch(
-      { deps, nodeId: node.id, values: store.values, intent: store.intent },
-      signal,
-    );
+    const backup = new BackupSearch({ ...store, deps, nodeId: node.id }, signal);
     const { hardState, suspect } = store.recovered;
     // A node without entries cannot campaign, so its own vote is from an interrupted bootstrap.
     const ownTerm = hardState.votedFor === node.id && suspect === null ? hardState.term : 0;

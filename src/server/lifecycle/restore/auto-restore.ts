@@ -10,7 +10,7 @@ import {
   sameLineage,
 } from '../../../base/index.ts';
 import type { TreeState } from '../../../core/tree/index.ts';
-import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import type { Clock, ClockStore, Logger } from '../../../io/interfaces/index.ts';
 import {
   type BackupStore,
   checkNoData,
@@ -60,7 +60,8 @@ type RestorableBackup = {
 type SearchContext = Pick<DiscoveryContext, 'deps' | 'nodeId'> & {
   /** The node's value store, which receives the restored values. */
   readonly values: Values;
-  readonly intent: IntentFile | undefined;
+  readonly intent?: IntentFile | undefined;
+  readonly clockStore: ClockStore;
 };
 
 /** Looks for an empty node's cluster in the backup store. Its methods can be polled until `close`. */
@@ -99,7 +100,7 @@ export class BackupSearch {
       return this.#startEpoch(found, result);
     });
     if (outcome === null) return null;
-    const { deps, intent, values } = this.#context;
+    const { clockStore, deps, intent, values } = this.#context;
     if ('kind' in outcome) {
       // The operator may now choose another store, or none.
       const isDeclined = outcome.kind === 'attach' || outcome.needsOperator;
@@ -109,6 +110,8 @@ export class BackupSearch {
     await withProgressLog(deps.env.clock, deps.logger, 'writing the data directory', async () =>
       this.#cachedRestore?.restored.values.moveTo(values, outcome),
     );
+    const originMs = this.#cachedRestore?.restored.clockOriginMs ?? null;
+    if (originMs !== null) await clockStore.save(originMs);
     return outcome;
   }
 

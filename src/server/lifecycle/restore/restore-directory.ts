@@ -2,7 +2,7 @@
 import type { NodeId } from '../../../base/index.ts';
 import type { TreeState } from '../../../core/tree/index.ts';
 import type { Random } from '../../../io/interfaces/index.ts';
-import type { ScratchValues } from '../../backup/index.ts';
+import type { RestoredState, ScratchValues } from '../../backup/index.ts';
 import {
   markRestore,
   openWal,
@@ -32,7 +32,11 @@ type RestoreDirectoryDeps = WalDeps & {
  * from `createState`.
  */
 export async function restoreDataDirectory<
-  T extends { readonly state: TreeState; readonly values?: ScratchValues },
+  T extends {
+    readonly state: TreeState;
+    readonly values?: ScratchValues;
+    readonly restored?: Pick<RestoredState, 'clockOriginMs'>;
+  },
 >(deps: RestoreDirectoryDeps, createState: (nodeId: NodeId) => Promise<T>): Promise<T> {
   const wal = await openWal({ ...deps, isRestore: true });
   try {
@@ -50,6 +54,8 @@ export async function restoreDataDirectory<
     await wal.recover();
     await result.values?.moveTo(wal.values, result.state);
     await saveFirstState(wal, result.state);
+    const originMs = result.restored?.clockOriginMs ?? null;
+    if (originMs !== null) await (await wal.openClock()).save(originMs);
     if (deps.needsSecret) await (await disk.open(securityMarks.secret, 'create'))?.close();
     // This also syncs the directory.
     await wal.updateIdentity({ restoreCommand: undefined });

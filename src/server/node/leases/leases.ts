@@ -22,6 +22,7 @@ import { DeadlineRecorder } from './lease-deadlines.ts';
 
 export type LeasesDeps = CommonDeps & {
   readonly timing: Timing;
+  readonly expiryClock: { readonly estimate: () => number };
   readonly applier: { readonly state: TreeState };
   /**
    * The term in which this node is leader, once it has applied an entry of that term; otherwise
@@ -181,7 +182,7 @@ export class LeaderLeases {
             waiter.onRemainingMs(
               leases.map((id) =>
                 isExpiry(id) && !renew
-                  ? getLeftMs(id, this.#deps.clusterTime())
+                  ? getLeftMs(id, this.#deps.expiryClock.estimate())
                   : this.#remainingMs(leadership, id, requestedMs, ends.get(id)),
               ),
             );

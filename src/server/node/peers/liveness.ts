@@ -35,14 +35,14 @@ export class PeerLiveness {
 
   /** @param intervalMs  the expected time until the next call. */
   onTick(nowMs: number, intervalMs = this.#tickIntervalMs): void {
-    this.#ownStallTotalMs = this.#totalStalledMs(nowMs);
+    this.#ownStallTotalMs = this.stalledMs(nowMs);
     this.#tickIntervalMs = intervalMs;
     this.#lastTickAtMs = nowMs;
   }
 
   /** Returns `nowMs` minus the total time this node has stalled. */
   awakeMs(nowMs: number): number {
-    return nowMs - this.#totalStalledMs(nowMs);
+    return nowMs - this.stalledMs(nowMs);
   }
 
   /**
@@ -108,19 +108,19 @@ export class PeerLiveness {
   }
 
   #createTimestamp(nowMs: number): Timestamp {
-    return { atMs: nowMs, ownStallTotalMs: this.#totalStalledMs(nowMs) };
+    return { atMs: nowMs, ownStallTotalMs: this.stalledMs(nowMs) };
   }
 
   /**
    * Returns the total time this node has stalled. An overdue tick already counts, because after a
    * stall other callers may run before the ticker fires.
    */
-  #totalStalledMs(nowMs: number): number {
+  stalledMs(nowMs: number): number {
     const lateMs = nowMs - this.#lastTickAtMs - this.#tickIntervalMs;
     return this.#ownStallTotalMs + (lateMs >= stallMsMin ? lateMs : 0);
   }
 
   #awakeMsSince(from: Timestamp, nowMs: number): number {
-    return Math.max(0, nowMs - from.atMs - (this.#totalStalledMs(nowMs) - from.ownStallTotalMs));
+    return Math.max(0, nowMs - from.atMs - (this.stalledMs(nowMs) - from.ownStallTotalMs));
   }
 }

@@ -56,6 +56,7 @@ export class UnconfirmedChanges {
       case 'nop':
       case 'grant':
       case 'checkpoint':
+      case 'advanceTime':
         return;
       case 'set':
       case 'delete':

@@ -21,6 +21,7 @@ import {
 } from '../../../core/tree/index.ts';
 import { decodeEnvelope, encodeEnvelope } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
+import type { ExpiryClock } from '../expiry/expiry-clock.ts';
 import {
   awaitingRaiseError,
   awaitingSeedsError,
@@ -55,6 +56,7 @@ export type WritesDeps = CommonDeps & {
   readonly applier: { readonly state: TreeState };
   readonly wallMs: (() => number) | null;
   readonly quota: Quota;
+  readonly expiryClock: Pick<ExpiryClock, 'holdsWrites' | 'prefixTime'>;
   readonly snapshotWriter: { readonly isLogFull: boolean };
   /** A leader with a full disk accepts no writes that add data. */
   readonly diskSpace: { readonly isFull: boolean; readonly refusesGrowth: boolean };
@@ -288,7 +290,8 @@ export class Writes {
     if (this.#writesAwaitingAdmission.size > 0) this.#admitWaiting();
     const hasArrived = this.#receivedForwards.length > 0;
     const hasOwn = this.#proposals.hasUnsent && nowMs >= this.#retryAtMs;
-    if ((!hasArrived && !hasOwn) || !this.#isSubmitDue(nowMs)) return;
+    if (!hasArrived && !hasOwn) return;
+    if (this.#deps.expiryClock.holdsWrites || !this.#isSubmitDue(nowMs)) return;
     if (hasArrived) this.#submitReceivedForwards(nowMs);
     if (hasOwn) this.#submitOwn(nowMs);
   }
@@ -529,7 +532,7 @@ export class Writes {
     nowMs: number,
     isUrgent = false,
   ): void {
-    const { id, raft, diskSpace, quota, clusterTime } = this.#deps;
+    const { id, raft, diskSpace, expiryClock, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
     if (this.missingSeedVoterCount > 0) return this.#refuse(forward, retryLater, nowMs);
     if (raft.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
@@ -544,7 +547,8 @@ export class Writes {
     }
     const requestId = this.#deps.createRequestId();
     this.#forwardTracker.addPending(requestId, forward);
-    raft.step({ kind: 'propose', requestId, commands, time: clusterTime(), onlyInTerm: term });
+    const [timed, time] = [expiryClock.prefixTime(commands), clusterTime()];
+    raft.step({ kind: 'propose', requestId, commands: timed, time, onlyInTerm: term });
   }
 
   #refuse(forward: PendingForward, reason: RefusalReason, nowMs: number): void {

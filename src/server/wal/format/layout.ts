@@ -13,6 +13,8 @@ export const dataDirNames = {
   starts: 'starts',
   /** The reverts that may have made the cluster lose acknowledged entries. */
   reverts: 'reverts',
+  /** Relates the expiry time to this machine's wall clock. */
+  clock: 'clock',
   /** An empty file that marks data which may have acknowledged writes that the cluster lacks. */
   unmerged: 'unmerged',
   log: 'log',

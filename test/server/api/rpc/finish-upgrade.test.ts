@@ -36,7 +36,7 @@ test('raises the behaviour version once all members support it, and then reports
   expect(conversation.node.state.behaviourVersion).toBe(2);
   conversation.node.behind = [];
   expect(await finish(conversation)).toMatch(/members/);
-  expect(conversation.node.state).toMatchObject({ behaviourVersion: 9, revision });
+  expect(conversation.node.state).toMatchObject({ behaviourVersion: newestVersion, revision });
   expect(conversation.server.health().upgradeWaits).toBe(false);
   // Repeating it is a no-op, even if a member is unreachable.
   conversation.node.behind = [{ id: otherId, isConnected: false }];
@@ -66,7 +66,7 @@ test('rejects a joining node whose protocol predates the behaviour version', asy
 
 test.each([
   [{}, 2],
-  [{ rw: 'w', secret: 'w' }, 9],
+  [{ rw: 'w', secret: 'w' }, newestVersion],
 ])('with files in /ctl/access and the secrets %j, ends at version %i', async (secrets, version) => {
   const conversation = connectAtVersion(2, secrets);
   conversation.node.set('/ctl/access/mine', 'x');

@@ -154,15 +154,15 @@ test('checks the version, cluster name and secret of a hello and reports the rea
     server.openNativeSession({ ...hello, ...changed }, sink, () => {}).hello;
   expect(sendHello({})).toMatchObject({
     kind: 'welcome',
-    version: 18,
+    version: 19,
     leaderAddress: '127.0.0.1:8046',
   });
   expect(sendHello({ clusterName: null })).toMatchObject({
     kind: 'welcome',
-    version: 18,
+    version: 19,
   });
   // The lower of the two versions is used.
-  expect([18, 19].map((version) => sendHello({ version }).version)).toEqual([18, 18]);
+  expect([18, 19, 20].map((version) => sendHello({ version }).version)).toEqual([18, 19, 19]);
   expect(sendHello({ clusterName: 'other' })).toMatchObject({
     kind: 'refused',
     code: 'ERR_WRONG_CLUSTER',

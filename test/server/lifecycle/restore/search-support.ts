@@ -17,5 +17,5 @@ export function createSearch(
     options: { clusterName: 'prod', secrets: { rw: '' }, dataDirectory: 'data', ...options },
     env: { clock, connect, random, backup: { openStore: async () => backupStore } },
   };
-  return new BackupSearch({ deps, nodeId: idOf(id) }, signal);
+  return new BackupSearch({ deps, nodeId: idOf(id), clockStore: { save: async () => {} } }, signal);
 }

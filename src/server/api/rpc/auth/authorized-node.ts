@@ -212,8 +212,8 @@ export class AuthorizedNode implements ClientNode {
     return this.#node.stateAgeMs();
   }
 
-  estimateClusterTime(): number {
-    return this.#node.estimateClusterTime();
+  estimateExpiryTime(): number {
+    return this.#node.estimateExpiryTime();
   }
 
   oldestRevision(): Revision {

@@ -44,8 +44,18 @@ export class ScopedViews {
       // The usage of a directory would reveal files that the client may not read.
       list: () => view.quotas?.list().filter(({ path }) => this.#scope.mayReadAllIn(path)) ?? [],
     };
-    const { revision, behaviourVersion } = view;
-    return { revision, behaviourVersion, files, directories, leases, etcd, quotas };
+    const { revision, behaviourVersion, clusterTime, uncountedMs } = view;
+    return {
+      revision,
+      behaviourVersion,
+      clusterTime,
+      uncountedMs,
+      files,
+      directories,
+      leases,
+      etcd,
+      quotas,
+    };
   }
 
   /** Returns the lease with only its readable files, or `undefined` if it is not visible. */

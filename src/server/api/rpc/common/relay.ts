@@ -119,6 +119,8 @@ export function validateRelayedCommand(command: Command, bytes: number): Cluster
     const message = `Cannot relay a command of ${bytes} bytes: the limit is ${commandBytesMax}`;
     return new ClusterError('ERR_TOO_LARGE', message);
   }
+  if (command.kind === 'advanceTime')
+    return new ClusterError('ERR_BAD_ARGUMENT', 'Cannot relay the time: only the leader logs it');
   if (command.kind === 'deleteTree') {
     const checked = checkDeletableTree(command.path, defaultServerLimits);
     if (checked instanceof ClusterError) return checked;

@@ -1,12 +1,12 @@
 import { must } from '../../../../base/index.ts';
 import { compileGlob, parsePath } from '../../../../core/paths/index.ts';
 import {
-  fileAt,
+  findLiveFile,
   listMatches,
   scanChild,
   scanIsDirectory,
   scanItem,
-  scanStat,
+  scanLiveStat,
 } from '../../../../core/tree/index.ts';
 import {
   type DoozerRequest,
@@ -42,7 +42,7 @@ export function* scanLegacyRead(
   const offset = request.offset ?? 0;
   switch (request.verb) {
     case doozerVerbs.GET: {
-      const file = path === null ? null : fileAt(view, path);
+      const file = path && findLiveFile(view, path, request.rev);
       if (file !== null) return new UnloadedOutcome([file], () => fileResponse(tag, file));
       if (path === null) return fileResponse(tag, null);
       if (yield* scanIsDirectory(view, path)) return errorCodeResponse(tag, 'ISDIR');
@@ -52,7 +52,7 @@ export function* scanLegacyRead(
     case doozerVerbs.STAT:
       return statResponse(
         tag,
-        path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors),
+        path === null ? { kind: 'missing' } : yield* scanLiveStat(view, path, request.rev, cursors),
       );
     case doozerVerbs.GETDIR: {
       if (path === null) return errorCodeResponse(tag, 'NOENT');

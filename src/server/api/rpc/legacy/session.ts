@@ -10,7 +10,13 @@ import {
   utf8,
 } from '../../../../base/index.ts';
 import { parsePath, rootPath } from '../../../../core/paths/index.ts';
-import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
+import {
+  type CursorCache,
+  type Event,
+  findLiveFile,
+  type Reply,
+  type View,
+} from '../../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import {
   type DoozerRequest,
@@ -367,8 +373,8 @@ export class LegacySession implements Responder<DoozerRequest> {
       readsLatestState(this.client.node, rev)
     ) {
       const path = parsePath(request.path ?? '');
-      const file = path === null ? undefined : view.files.get(path);
-      if (file !== undefined && this.responseGate.canSendFile(file))
+      const file = path && findLiveFile(view, path, rev);
+      if (file !== null && this.responseGate.canSendFile(file))
         return this.#sink.sendResponse(fileResponse(tag, file));
     }
     this.#readQueue.add(request, rev);

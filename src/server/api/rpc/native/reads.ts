@@ -22,7 +22,7 @@ import {
   bodyLength,
   type File,
   type FileMatch,
-  fileAt,
+  findLiveFile,
   isEtcdFile,
   type ListingSource,
   leaseKey,
@@ -32,8 +32,8 @@ import {
   type Scan,
   type Stat,
   scanIsDirectory,
+  scanLiveStat,
   scanPage,
-  scanStat,
   type View,
 } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
@@ -52,7 +52,7 @@ import { estimateNativeScan, estimateReply } from './sizes.ts';
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type Outcome = NativeReply | ClusterError;
 
-type ClusterClock = Pick<ClientNode, 'estimateClusterTime'>;
+type ClusterClock = Pick<ClientNode, 'estimateExpiryTime'>;
 
 export type NativeReadContext = ReadContext & {
   /** Returns how old the view may be, for a read that accepts a stale one. */
@@ -132,7 +132,7 @@ export function getNativePage(request: NativeRequest, outcome: Outcome): Listing
 }
 
 const getClusterMsFor = (file: File | null, node: ClusterClock): number | undefined =>
-  file !== null && isExpiry(file.lease) ? node.estimateClusterTime() : undefined;
+  file !== null && isExpiry(file.lease) ? node.estimateExpiryTime() : undefined;
 
 const valueReply = (
   tag: number,
@@ -158,7 +158,7 @@ function* scanGet(
   { getViewAgeMs, node, scope, view }: NativeReadContext,
 ): ReadScan<Outcome> {
   const path = parsePath(request.path);
-  const file = path === null ? null : fileAt(view, path);
+  const file = path && findLiveFile(view, path, request.rev);
   const build = (): NativeReply => valueReply(request.tag, node, view, file, getViewAgeMs());
   if (file !== null) return new UnloadedOutcome([file], build);
   if (path === null) return build();
@@ -173,8 +173,9 @@ function* statReply(
   { getViewAgeMs, cursors, node, view }: NativeReadContext,
 ): Scan<Outcome> {
   const path = parsePath(request.path);
-  const stat: Stat = path === null ? { kind: 'missing' } : yield* scanStat(view, path, cursors);
-  const file = path === null || stat.kind !== 'file' ? null : fileAt(view, path);
+  const file = path && findLiveFile(view, path, request.rev);
+  const stat: Stat =
+    path === null ? { kind: 'missing' } : yield* scanLiveStat(view, path, request.rev, cursors);
   return {
     kind: 'stat',
     tag: request.tag,
@@ -244,7 +245,7 @@ function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<O
     const files = items.map((item, i) => toNativeFile(item, bodies[i] as Uint8Array));
     const page = { tag, at: view.revision, files, more, ageMs: read.getViewAgeMs() };
     if (stored.some(({ lease }) => isExpiry(lease))) {
-      const clusterMs = read.node.estimateClusterTime();
+      const clusterMs = read.node.estimateExpiryTime();
       return { kind: 'files', ...page, scopeId: scope?.id ?? 0, clusterMs };
     }
     return { kind: 'files', ...page, ...(scope && { scopeId: scope.id }) };
@@ -403,8 +404,8 @@ export class NativeReadQueue {
     // The common case needs no scan: a file in the latest state.
     if (request.kind === 'get' && readsLatestState(node, request.rev)) {
       const path = parsePath(request.path);
-      const file = path === null ? undefined : view.files.get(path);
-      if (file !== undefined && this.#session.responseGate.canSendFile(file)) {
+      const file = path && findLiveFile(view, path, request.rev);
+      if (file !== null && this.#session.responseGate.canSendFile(file)) {
         const ageMs = request.least === null ? null : node.stateAgeMs();
         return this.#respond(
           valueReply(tag, node, view, file, ageMs === null ? null : Math.ceil(ageMs)),

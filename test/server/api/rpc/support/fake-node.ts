@@ -179,7 +179,7 @@ export class FakeNode implements NodeHandle {
 
   pin(): void {}
 
-  estimateClusterTime(): number {
+  estimateExpiryTime(): number {
     return this.state.clusterTime;
   }
 

@@ -4,7 +4,7 @@ const bucketMs = 1000;
 const toBucket = (deadlineMs: number): number => Math.floor(deadlineMs / bucketMs);
 
 /**
- * The files that expire soonest, by their deadline in cluster time. It omits the later ones, because an
+ * The files that expire soonest, by their deadline in expiry time. It omits the later ones, because an
  * entry for each would nearly double the memory of a packed file.
  */
 export class ExpiryIndex {

@@ -1,10 +1,19 @@
 import { getDeadline, isExpiry, limits, noLease, type Term } from '../../../base/index.ts';
 import { type Path, rootPath } from '../../../core/paths/index.ts';
-import { type Command, type Event, StoredEvent, type TreeState } from '../../../core/tree/index.ts';
+import {
+  type Command,
+  type Event,
+  getExpiryTime,
+  realTtlVersion,
+  StoredEvent,
+  type TreeState,
+} from '../../../core/tree/index.ts';
 import type { CommonDeps } from '../common.ts';
+import type { ExpiryClock } from './expiry-clock.ts';
 import { ExpiryIndex } from './expiry-index.ts';
 
-export type FileExpiryDeps = Pick<CommonDeps, 'clock' | 'clusterTime' | 'owner'> & {
+export type FileExpiryDeps = Pick<CommonDeps, 'clock' | 'owner'> & {
+  readonly expiryClock: Pick<ExpiryClock, 'readAsLeader'>;
   readonly applier: { readonly state: TreeState };
   readonly leadingTerm: Term | null;
   readonly wallMs: (() => number) | null;
@@ -16,7 +25,10 @@ type Leadership = {
   readonly index: ExpiryIndex;
   isScanning: boolean;
   proposalsInFlight: number;
-  /** These are cluster times. */
+  /** The files that got an expiry since the last round of deletions started, and the duration of that round. */
+  addedCount: number;
+  roundMs: number;
+  /** These are expiry times. */
   lastProposalMs: number;
   retryAtMs: number;
   isCheckpointInFlight: boolean;
@@ -29,20 +41,25 @@ const indexSizeMin = 32_768;
 /** A scan starts this long before the first omitted file expires. */
 const scanLeadMs = 30_000;
 const filesPerScanStep = 1024;
-/** Small entries, one at a time, hardly delay other writes. Once files are this late, several larger ones are in flight. */
-const filesPerEntryMax = 32;
+const filesPerEntryMax = 128;
+/** Half of the proposals that the cluster's own commands may have in flight. */
+const entriesPerRoundMax = 32;
+/** A round of this size hardly delays other writes. */
+const filesPerRoundMin = 32;
+/** Deleting this many files takes a small part of a millisecond, so a slow disk need not slow the deletions. */
+const filesPerRoundMs = 16;
+/** Once files are this late, the end of a burst matters more than the latency of other writes. */
 const lateMsMin = 22_000;
-const filesPerLateEntryMax = 128;
-const lateEntriesMax = 16;
+const filesPerLateRoundMin = 2048;
 const retryMs = 1000;
-/** How far the log may lag behind the cluster time while the index has a file. */
+/** Before `realTtlVersion`, how far the log may lag behind the time while the index has a file. */
 const checkpointIntervalMs = 5000;
 
 /**
  * Proposes, on the leader, the deletion of files whose expiry has passed. The tree checks each deadline
  * again (T11), so this decides only how late a file is deleted.
  *
- * A new leader continues the cluster time from the last entry, so this also writes that time to an idle log.
+ * It also writes the time to an idle log, from which a leader continues if no clock has measured more.
  */
 export class FileExpiry {
   readonly #deps: FileExpiryDeps;
@@ -54,12 +71,14 @@ export class FileExpiry {
 
   /** Call with the events of every entry, once `applier.state` includes them. */
   onEvents(events: readonly Event[]): void {
-    const index = this.#leadership?.index;
-    if (index === undefined) return;
+    const leadership = this.#leadership;
+    if (leadership === null) return;
+    const { index } = leadership;
     for (const event of events) {
       const before = (event instanceof StoredEvent && event.previousFile?.lease) || noLease;
       if (before === event.lease) continue;
       if (isExpiry(before)) index.delete(event.path, getDeadline(before));
+      if (before === noLease && isExpiry(event.lease)) leadership.addedCount++;
       this.#track(index, event.path, event.lease);
     }
   }
@@ -72,16 +91,18 @@ export class FileExpiry {
   /** Returns true if `proposeDue` may have a file to delete within `ms`. */
   isDueWithin(ms: number): boolean {
     const index = this.#leadership?.index;
-    return index !== undefined && index.earliestMs <= this.#deps.clusterTime() + ms;
+    return (
+      index !== undefined && index.earliestMs <= (this.#deps.expiryClock.readAsLeader() ?? 0) + ms
+    );
   }
 
   /** Call periodically. */
   proposeDue(): void {
-    const leadership = this.#getLeadership();
-    if (leadership === null) return;
+    const nowMs = this.#deps.expiryClock.readAsLeader();
+    const leadership = this.#getLeadership(nowMs);
+    if (leadership === null || nowMs === null) return;
     const { index, term } = leadership;
-    const nowMs = this.#deps.clusterTime();
-    const { clusterTime: loggedMs, expiringFileCount } = this.#deps.applier.state;
+    const { behaviourVersion, clusterTime: loggedMs, expiringFileCount } = this.#deps.applier.state;
     if (index.size === expiringFileCount) index.horizonMs = Number.POSITIVE_INFINITY;
     if (expiringFileCount === 0) leadership.lastProposalMs = nowMs;
     const needsScan = index.horizonMs <= nowMs + scanLeadMs && !leadership.isScanning;
@@ -89,15 +110,9 @@ export class FileExpiry {
       index.horizonMs = Number.POSITIVE_INFINITY;
       this.#scan(leadership, rootPath);
     }
-    const isLate = nowMs - index.earliestMs > lateMsMin;
-    const entriesMax = isLate ? lateEntriesMax : 1;
-    while (leadership.proposalsInFlight < entriesMax && nowMs >= leadership.retryAtMs) {
-      const paths = index.takeDue(nowMs, isLate ? filesPerLateEntryMax : filesPerEntryMax);
-      // Unlike a checkpoint, this is always backed up, so that a restore continues from its time.
-      const isTimeDue = nowMs - leadership.lastProposalMs >= limits.expiryTimeIntervalMs;
-      if (paths.length === 0 && !isTimeDue) break;
-      this.#proposeExpiry(leadership, paths, nowMs);
-    }
+    if (leadership.proposalsInFlight === 0 && nowMs >= leadership.retryAtMs)
+      this.#startRound(leadership, nowMs);
+    if (behaviourVersion >= realTtlVersion) return;
     const lagMs = nowMs - Math.max(loggedMs, leadership.lastProposalMs);
     if (index.size === 0 || lagMs < checkpointIntervalMs || leadership.isCheckpointInFlight) return;
     leadership.isCheckpointInFlight = true;
@@ -110,15 +125,15 @@ export class FileExpiry {
     return Math.max(indexSizeMin, this.#deps.applier.state.files.size * indexedShare);
   }
 
-  #getLeadership(): Leadership | null {
-    const { clusterTime, leadingTerm: term } = this.#deps;
-    if (term === null) this.#leadership = null;
-    else if (this.#leadership?.term !== term) {
+  #getLeadership(nowMs: number | null): Leadership | null {
+    const { leadingTerm: term } = this.#deps;
+    if (this.#leadership?.term !== term) this.#leadership = null;
+    if (this.#leadership === null && term !== null && nowMs !== null) {
       const index = new ExpiryIndex();
       index.horizonMs = 0;
       this.#leadership = {
-        ...{ term, index, isScanning: false, proposalsInFlight: 0 },
-        ...{ lastProposalMs: clusterTime(), retryAtMs: 0, isCheckpointInFlight: false },
+        ...{ term, index, isScanning: false, proposalsInFlight: 0, addedCount: 0, roundMs: 0 },
+        ...{ lastProposalMs: nowMs, retryAtMs: 0, isCheckpointInFlight: false },
       };
     }
     return this.#leadership;
@@ -128,7 +143,8 @@ export class FileExpiry {
     if (!isExpiry(lease)) return;
     const deadlineMs = getDeadline(lease);
     if (deadlineMs >= index.horizonMs) return;
-    if (deadlineMs > this.#deps.applier.state.clusterTime + indexedMs) index.horizonMs = deadlineMs;
+    if (deadlineMs > getExpiryTime(this.#deps.applier.state) + indexedMs)
+      index.horizonMs = deadlineMs;
     index.add(path, deadlineMs);
     index.limitTo(this.#indexSizeMax);
   }
@@ -146,17 +162,35 @@ export class FileExpiry {
     leadership.isScanning = false;
   }
 
+  /** A round may delete twice as many files as were added during the last, so it keeps up with any steady load. */
+  #startRound(leadership: Leadership, nowMs: number): void {
+    const { addedCount, index, lastProposalMs, roundMs } = leadership;
+    const countMin = nowMs - index.earliestMs > lateMsMin ? filesPerLateRoundMin : filesPerRoundMin;
+    const count = Math.max(countMin, 2 * addedCount, Math.floor(filesPerRoundMs * roundMs));
+    const paths = index.takeDue(nowMs, Math.min(count, entriesPerRoundMax * filesPerEntryMax));
+    leadership.addedCount = 0;
+    // Unlike a checkpoint, an entry without paths is always backed up.
+    if (paths.length === 0 && nowMs - lastProposalMs >= limits.expiryTimeIntervalMs)
+      this.#proposeExpiry(leadership, paths, nowMs);
+    for (let at = 0; at < paths.length; at += filesPerEntryMax)
+      this.#proposeExpiry(leadership, paths.slice(at, at + filesPerEntryMax), nowMs);
+  }
+
   #proposeExpiry(leadership: Leadership, paths: readonly Path[], nowMs: number): void {
-    const { applier, clock, clusterTime, wallMs } = this.#deps;
+    const { applier, clock, wallMs } = this.#deps;
+    const startMs = clock.now();
     leadership.proposalsInFlight++;
     leadership.lastProposalMs = nowMs;
     const wallSeconds = Math.floor((wallMs?.() ?? 0) / 1000);
     this.#propose({ kind: 'expireFiles', wallSeconds, paths }, (isApplied) => {
       leadership.proposalsInFlight--;
-      if (isApplied) return clock.soon(() => this.proposeDue());
-      leadership.retryAtMs = clusterTime() + retryMs;
+      const tookMs = clock.now() - startMs;
+      leadership.roundMs = isApplied ? tookMs : 0;
+      // An applied entry may have skipped a file too, because its time can be a rounding error behind.
       for (const path of paths)
         this.#track(leadership.index, path, applier.state.files.get(path)?.lease ?? noLease);
+      if (isApplied) clock.soon(() => this.proposeDue());
+      else leadership.retryAtMs = nowMs + tookMs + retryMs;
     });
   }
 
