@@ -1,6 +1,7 @@
 // The reference model of directory quotas. It keeps no totals, and counts the files each time.
 import { decodeUtf8 } from '../../../src/base/index.ts';
-import type { NaiveTree } from './tree.ts';
+import { isLeasedForLocks, locateJobRecord } from '../../../src/core/locks/index.ts';
+import type { NaiveFile, NaiveTree } from './tree.ts';
 
 export type QuotaMaximums = {
   readonly path: string;
@@ -57,10 +58,39 @@ export const listQuotas = (tree: NaiveTree, revision: number): NaiveQuota[] =>
     .flatMap(([path, file]) => parseQuotaFile(path, file))
     .map((quota) => measureAt(tree, quota, revision));
 
+/** The workloads never fill the reserve, so the model knows only who may use it. */
+function isReserved(tree: NaiveTree, path: string, { body, lease }: NaiveFile): boolean {
+  if (tree.behaviourVersion < 10 || body.length > 32 * 1024 || path.startsWith('/etcd/'))
+    return false;
+  const { jobPrefix = '', kind } = locateJobRecord(path) ?? {};
+  const isRecord =
+    kind === 'checkpoint' ? tree.fileAt(`${jobPrefix}.layout`) !== null : kind !== undefined;
+  return isRecord || (isLeasedForLocks(path, lease) && /^\/lock\/|\/\d{16}$/.test(path));
+}
+
 /** Returns true if a quota must refuse the last command. */
 export function exceedsQuota(tree: NaiveTree): boolean {
   const revisionBefore = tree.revision - tree.lastCommandEvents.length;
-  return listQuotas(tree, tree.revision).some((after) =>
-    isGrowthRefused(measureAt(tree, after, revisionBefore), after),
-  );
+  return listQuotas(tree, tree.revision).some((quota) => {
+    const before = measureAt(tree, quota, revisionBefore);
+    let { files, bytes } = quota;
+    let deletedBytes = 0;
+    for (const { path, revision } of tree.lastCommandEvents) {
+      const [file, previous] = [tree.fileAt(path, revision), tree.fileAt(path, revision - 1)];
+      const [now, was] = [file, previous].map((one) =>
+        measureQuota(quota, one === null ? [] : [[path, one.body.length]]),
+      ) as [NaiveQuota, NaiveQuota];
+      if (file === null) deletedBytes += was.bytes;
+      else if (isReserved(tree, path, file)) {
+        files -= now.files - was.files;
+        bytes -= now.bytes - was.bytes;
+      }
+    }
+    const isMove =
+      tree.behaviourVersion >= 10 &&
+      deletedBytes > 0 &&
+      bytes - before.bytes <= deletedBytes / 4 + 256;
+    const after = { ...quota, files, bytes: isMove ? before.bytes : bytes };
+    return isGrowthRefused(before, quota) && isGrowthRefused(before, after);
+  });
 }

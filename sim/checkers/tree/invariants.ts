@@ -4,6 +4,7 @@ import { createSavedReply, leaseDigest, leaseKey } from '../../../src/core/tree/
 import { LeaseCounts, leasePoolFor } from '../../../src/core/tree/lease-counts.ts';
 import { countFiles } from '../../../src/core/tree/quotas/apply.ts';
 import { parseQuotaLimits, toQuotaFile } from '../../../src/core/tree/quotas/files.ts';
+import { countReserved } from '../../../src/core/tree/quotas/reserve.ts';
 import { listSlots } from '../../../src/core/tree/slots.ts';
 import { DigestSum, sameDigest, zeroDigest } from '../../../src/core/tree/snapshot/digest.ts';
 import type { TreeState } from '../../../src/core/tree/state.ts';
@@ -37,7 +38,15 @@ export function checkTree(state: TreeState): void {
   );
 }
 
-function checkFiles({ expiringFileCount, files, filesDigest, revision, leases }: TreeState): void {
+function checkFiles({
+  expiringFileCount,
+  files,
+  filesDigest,
+  reserved,
+  revision,
+  leases,
+}: TreeState): void {
+  let unmatched = reserved;
   let expiringFiles = 0;
   const sum = new DigestSum(zeroDigest);
   let leasedFiles = 0;
@@ -52,12 +61,21 @@ function checkFiles({ expiringFileCount, files, filesDigest, revision, leases }:
       assert(lease.files.has(path), 'T4: a lease must list each of its files');
     }
     sum.addFile(path, file);
+    unmatched = countReserved(
+      unmatched,
+      { path, valueBytes: bodyLength(file), lease: file.lease },
+      -1,
+    );
   }
   assert(
     sameDigest(sum.sum, filesDigest),
     'T2: the files digest must equal the sum over all files',
   );
   assert(expiringFiles === expiringFileCount, 'expiringFileCount must match the files');
+  assert(
+    Object.values(unmatched).every((total) => total === 0),
+    'the reserved totals must match the files',
+  );
   let listedFiles = 0;
   for (const [, lease] of leases.entries()) listedFiles += lease.files.size;
   assert(listedFiles === leasedFiles, 'T4: a lease must list only its own files');

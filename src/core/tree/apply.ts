@@ -285,6 +285,7 @@ function finish(
     largeValueBytes: draft.largeValueBytes,
     leaseBytes: draft.leaseBytes,
     expiringFileCount: draft.expiringFileCount,
+    reserved: draft.reserved,
     quotas: draft.quotas,
     etcd: draft.getCompactedEtcd(),
   };

@@ -41,6 +41,7 @@ import {
 } from './lease.ts';
 import type { LeaseCounts } from './lease-counts.ts';
 import type { DirectoryQuotas } from './quotas/directory-quotas.ts';
+import { countReserved, type ReservedTotals } from './quotas/reserve.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import { emptyTree, type TreeState } from './state.ts';
@@ -74,6 +75,7 @@ export class Draft {
   leaseBytes: number;
   leaseCounts: LeaseCounts;
   expiringFileCount: number;
+  reserved: ReservedTotals;
   /** The time of the command that is being applied. */
   clusterTime: ClusterTime;
   uncountedMs: number;
@@ -115,6 +117,7 @@ export class Draft {
     this.leaseBytes = state.leaseBytes;
     this.leaseCounts = state.leaseCounts;
     this.expiringFileCount = state.expiringFileCount;
+    this.reserved = state.reserved;
     this.clusterTime = state.clusterTime;
     this.uncountedMs = state.uncountedMs;
     this.quotas = state.quotas;
@@ -466,6 +469,11 @@ export class Draft {
   #adjustByteTotals(path: Path, file: File, sign: 1 | -1): void {
     this.fileBytes += sign * fileUsage(path, file);
     this.largeValueBytes += sign * fileLargePartBytes(path, bodyLength(file));
+    this.reserved = countReserved(
+      this.reserved,
+      { path, valueBytes: bodyLength(file), lease: file.lease },
+      sign,
+    );
     if (this.quotas.size > 0) this.quotas = this.quotas.withFile(path, bodyLength(file), sign);
   }
 }

@@ -54,6 +54,7 @@ export function keysInNextEpoch(
     ...state,
     directories,
     expiringFileCount: draft.expiringFileCount,
+    reserved: draft.reserved,
     fileBytes,
     files,
     filesDigest,

@@ -117,8 +117,13 @@ export {
   hiddenQuotaRefusal,
   isDirectoryQuotaRefusal,
 } from './quotas/apply.ts';
-export type { DirectoryQuota, QuotaLimits } from './quotas/directory-quotas.ts';
+export {
+  type DirectoryQuota,
+  type QuotaLimits,
+  quotaFileUsage,
+} from './quotas/directory-quotas.ts';
 export { checkQuotaDirectory, formatQuotaLimits, toQuotaFile } from './quotas/files.ts';
+export { type FileShape, isInReserve, isMove, reserveRules } from './quotas/reserve.ts';
 export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {
   listMatches,
@@ -128,8 +133,8 @@ export {
   scanEach,
   scanIsDirectory,
   scanItem,
-  scanPage,
   scanLiveStat,
+  scanPage,
   scanStat,
 } from './scans.ts';
 export { listSlots } from './slots.ts';

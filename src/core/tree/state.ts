@@ -17,6 +17,7 @@ import type { EtcdState } from './etcd/state.ts';
 import { estimateLeaseRetainedBytes, type Lease } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
 import { DirectoryQuotas } from './quotas/directory-quotas.ts';
+import { noReservedTotals, type ReservedTotals } from './quotas/reserve.ts';
 import { zeroDigest } from './snapshot/digest.ts';
 import { Directories } from './storage/directories.ts';
 import { FileMap } from './storage/file-map.ts';
@@ -70,6 +71,7 @@ export type TreeState = {
   readonly leaseCounts: LeaseCounts;
   /** The number of files whose `lease` is an expiry. */
   readonly expiringFileCount: number;
+  readonly reserved: ReservedTotals;
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
   readonly leaseBytes: number;
@@ -158,6 +160,7 @@ export function emptyTree(): TreeState {
     leasesDigest: zeroDigest,
     leaseCounts: new LeaseCounts(),
     expiringFileCount: 0,
+    reserved: noReservedTotals,
     fileBytes: 0,
     largeValueBytes: 0,
     leaseBytes: 0,

@@ -265,6 +265,8 @@ export const expiringFilesVersion = 9;
 export const soleWriteVersion = 9;
 /** The behaviour version from which a time to live counts downtime, and no command sees an overdue file. */
 export const realTtlVersion = 10;
+/** The behaviour version from which locks, the records of jobs and moves may exceed the quota of a directory. */
+export const quotaReserveVersion = 10;
 /** Earlier behaviour versions are only replayed. A cluster raises itself to this one. */
 export const oldestServedVersion = 8;
 /** The highest behaviour version of the previous release, so every peer and replica supports it. */

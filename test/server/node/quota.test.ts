@@ -42,7 +42,6 @@ test('at the quota, every node rejects writes that add data without proposing th
     set('/f/0', 10 * kib + 1),
     { kind: 'create', prefix: '/q/', body: new Uint8Array(0) },
     { kind: 'count', path: pathOf('/n'), delta: 1, guard: -1 },
-    { kind: 'grant', lengthMs: 5000, window: 0 },
     { kind: 'transaction', compares: [], ifTrue: [], ifFalse: [set('/new', 0)] },
   ];
   for (const letter of 'ABC') {

@@ -6,15 +6,17 @@ import { badMutation, type Refusal } from '../commands/guards.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
-import { bodyLength } from '../storage/stored.ts';
-import { directoryQuotasVersion, type Event } from '../types.ts';
+import { bodyLength, StoredEvent } from '../storage/stored.ts';
+import { directoryQuotasVersion, type Event, type File, quotaReserveVersion } from '../types.ts';
 import {
   type DirectoryQuota,
+  type DirectoryQuotas,
   isCountedByQuotas,
   quotaFileUsage,
   quotaRules,
 } from './directory-quotas.ts';
 import { checkQuotaDirectory, isQuotaFile, parseQuotaLimits, toQuotaDirectory } from './files.ts';
+import { isInReserve, isMove, reserveRules } from './reserve.ts';
 
 /** Updates the quotas whose files the draft has changed. After a refusal, discard the draft. */
 export function* applyQuotaFiles(draft: Draft, state: TreeState): Steps<Refusal | null> {
@@ -70,19 +72,63 @@ export function* countFiles(
 
 /**
  * Returns the reason to refuse the draft, or `null`. Only the net effect counts, so a command that does
- * not add to a directory always passes, even if the directory is above its quota.
+ * not add to a directory always passes, even if the directory is above its quota. So does one that may use
+ * the reserve.
  */
 export function checkQuotas(draft: Draft, state: TreeState): string | null {
   if (draft.quotas === state.quotas) return null;
+  const excess = findExcess(state, draft.quotas, draft.events, () => false);
+  if (excess === null || state.behaviourVersion < quotaReserveVersion) return excess;
+  let { quotas } = draft;
+  const others: Event[] = [];
   for (const event of draft.events) {
+    const { path, lease } = event;
+    const [file, previous] = getFiles(event);
+    if (file !== null && isInReserve(draft, { path, valueBytes: bodyLength(file), lease })) {
+      quotas = quotas.withFile(path, bodyLength(file), -1);
+      if (previous !== null) quotas = quotas.withFile(path, bodyLength(previous), 1);
+    } else others.push(event);
+  }
+  return findExcess(state, quotas, others, (after, addedBytes) => {
+    const deletedBytes = sumDeletedBytes(others, after.path);
+    const hasRoom = after.bytes <= (after.bytesMax ?? 0) + reserveRules.moveBytesMax;
+    return hasRoom && isMove(addedBytes + deletedBytes, deletedBytes);
+  });
+}
+
+const getFiles = (event: Event): [file: File | null, previous: File | null] =>
+  event instanceof StoredEvent ? [event.file, event.previousFile] : [null, null];
+
+function sumDeletedBytes(events: readonly Event[], directory: Path): number {
+  let bytes = 0;
+  for (const event of events) {
+    const [file, previous] = getFiles(event);
+    if (
+      file === null &&
+      previous !== null &&
+      isBelow(event.path, directory) &&
+      isCountedByQuotas(event.path)
+    )
+      bytes += quotaFileUsage(event.path, bodyLength(previous));
+  }
+  return bytes;
+}
+
+function findExcess(
+  state: TreeState,
+  quotas: DirectoryQuotas,
+  events: readonly Event[],
+  mayGrow: (after: DirectoryQuota, addedBytes: number) => boolean,
+): string | null {
+  for (const event of events) {
     if (event.kind !== 'set') continue;
-    for (const after of draft.quotas.listAbove(event.path)) {
+    for (const after of quotas.listAbove(event.path)) {
       const { path, files, filesMax, bytes, bytesMax } = after;
       const before = state.quotas.get(path) ?? after;
       if (filesMax !== null && files > filesMax && files > before.files)
         return describeExcess(path, files, filesMax, 'files');
       const exceedsBytes = bytesMax !== null && bytes > bytesMax && bytes > before.bytes;
-      if (exceedsBytes && !updatesInstance(state, event))
+      if (exceedsBytes && !updatesInstance(state, event) && !mayGrow(after, bytes - before.bytes))
         return describeExcess(path, bytes, bytesMax, 'bytes');
     }
   }

@@ -26,7 +26,6 @@ import {
   type Path,
   type PathBytes,
   parsePath,
-  rootPath,
 } from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
 import { KeySorter } from '../etcd/key-tree.ts';
@@ -34,11 +33,12 @@ import { RecentFiles } from '../etcd/recent-files.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from '../etcd/version.ts';
 import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
+import { countReserved, noReservedTotals } from '../quotas/reserve.ts';
 import { readQuotas } from '../quotas/snapshot.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
 import { createEtcdFiles, FileMap } from '../storage/file-map.ts';
 import { readFileRecord } from '../storage/file-record.ts';
-import { fileLargePartBytes, largePartBytes } from '../storage/large-values.ts';
+import { fileLargePartBytes } from '../storage/large-values.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
 import { packedBytesMax, packedPathBytesMax } from '../storage/packed-files.ts';
 import {
@@ -101,6 +101,7 @@ type SnapshotHeader = {
     | 'leases'
     | 'leasesDigest'
     | 'expiringFileCount'
+    | 'reserved'
     | 'fileBytes'
     | 'largeValueBytes'
     | 'leaseBytes'
@@ -196,6 +197,7 @@ class TreeSnapshotDecoder {
   #etcdKeyUsage = 0;
   #fileCount = 0;
   #expiringFileCount = 0;
+  #reserved = noReservedTotals;
 
   constructor({ values = null, copies = false }: DecoderOptions) {
     this.#diskValues = values;
@@ -359,12 +361,8 @@ class TreeSnapshotDecoder {
     // A packed file is a new object at each read, which would look like a change of the permissions.
     const isAccount = startsWithPath(path, accessDirectory);
     const mayBePacked = !isAccount && length <= packedPathBytesMax && bodyBytes <= packedBytesMax;
-    const needsName =
-      !mayBePacked ||
-      header.etcd !== null ||
-      this.#diskValues !== null ||
-      largePartBytes(bodyBytes) > 0;
-    const name = needsName ? decodePathBytes(path) : rootPath;
+    const name = decodePathBytes(path);
+    this.#reserved = countReserved(this.#reserved, { path: name, valueBytes: bodyBytes, lease }, 1);
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     this.#fileCount++;
     const key =
@@ -373,10 +371,7 @@ class TreeSnapshotDecoder {
         : null;
     if (isExpiry(lease) && key === null && header.state.behaviourVersion >= expiringFilesVersion)
       this.#expiringFileCount++;
-    else if (
-      lease !== noLease &&
-      !this.#leases.attachFile(needsName ? name : decodePathBytes(path), key, lease)
-    )
+    else if (lease !== noLease && !this.#leases.attachFile(name, key, lease))
       reader.fail('file refers to a missing lease');
     if (key !== null) this.#etcdKeyUsage += etcdKeyUsage(header.state.behaviourVersion, key);
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
@@ -425,6 +420,7 @@ class TreeSnapshotDecoder {
       etcd,
       filesDigest: this.#filesDigestSum.sum,
       expiringFileCount: this.#expiringFileCount,
+      reserved: this.#reserved,
       fileBytes: this.#fileBytes,
       largeValueBytes: this.#largeValueBytes,
       lastEvent: this.#rebuildLastEvent(header, files),

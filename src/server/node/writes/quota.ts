@@ -15,6 +15,7 @@ import {
   type InSession,
   type Operation,
   replyGrowth,
+  reserveRules,
   type TreeState,
 } from '../../../core/tree/index.ts';
 import { decodeEnvelope } from '../../../protocol/index.ts';
@@ -22,6 +23,7 @@ import type { CommonDeps } from '../common.ts';
 import { canGrowTree } from '../refusals.ts';
 import type { QuotaStatus } from '../types.ts';
 import { type ClusterQuota, findClusterQuotas, quotaUsage } from './cluster-quotas.ts';
+import { QuotaReserve } from './quota-reserve.ts';
 
 export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
   readonly options?: Pick<CommonDeps['options'], 'program'>;
@@ -39,6 +41,7 @@ const repliesWhenFull = 4;
 
 export class Quota {
   readonly #deps: QuotaDeps;
+  readonly #reserve = new QuotaReserve();
   #quotas: readonly ClusterQuota[] = [];
   #stateAtRefresh: TreeState | null = null;
   #ownBytesAtRefresh: number | undefined;
@@ -89,17 +92,18 @@ export class Quota {
     const margin = marginBytes(quota);
     const growth = commandGrowth(state, command);
     const limit = growth > 0 ? this.#limitFor(quota, command) : quota.quotaBytes;
-    if (growth > 0 && (used >= limit || used + growth > limit + margin))
-      return this.createExceededError();
+    const isExcess = growth > 0 && (used >= limit || used + growth > limit + margin);
+    if (isExcess && !this.#reserve.admits(state, command, used)) return this.createExceededError();
     const retained = inSession.session === noSession ? 0 : replyGrowth(state, command);
     this.#updateLeaseBytesWhenFull(quota);
-    const isSessionBudgetSpent = state.leaseBytes >= this.#leaseBytesWhenFull + margin;
+    const isSessionBudgetSpent = getSessionBytes(state) >= this.#leaseBytesWhenFull + margin;
     if (isSessionBudgetSpent && (retained > 0 || growsSession(command, inSession))) {
       return sessionsFull();
     }
     const bytes = growth + Math.min(retained, state.limits.sessionReplyBytesMax);
     if (bytes === 0 || reserved === 0) return bytes;
-    const mustWait = reserved + bytes > margin || (growth > 0 && used + reserved >= limit);
+    const mustWait =
+      reserved + bytes > margin || (growth > 0 && !isExcess && used + reserved >= limit);
     return mustWait ? 'wait' : bytes;
   }
 
@@ -129,8 +133,23 @@ export class Quota {
     const used = quotaUsage(state, quota);
     return commands.some((bytes) => {
       const { command } = decodeEnvelope(bytes);
-      return commandGrowth(state, command) > 0 && used >= this.#limitFor(quota, command);
+      const isExcess = commandGrowth(state, command) > 0 && used >= this.#limitFor(quota, command);
+      return isExcess && !this.#reserve.admits(state, command, used);
     });
+  }
+
+  /**
+   * Returns a test for the commands to fail in a batch that the leader has rejected. A lock is submitted
+   * again without the data that shared its batch.
+   */
+  selectRejected(commands: readonly Uint8Array[]): (bytes: Uint8Array) => boolean {
+    const { state } = this.#deps.applier;
+    const quota = this.#findTightest();
+    const used = quota === null ? 0 : quotaUsage(state, quota);
+    const grows = (bytes: Uint8Array): boolean => mayGrow(decodeEnvelope(bytes).command);
+    const addsData = (bytes: Uint8Array): boolean =>
+      grows(bytes) && !this.#reserve.admits(state, decodeEnvelope(bytes).command, used);
+    return commands.some(addsData) ? addsData : grows;
   }
 
   createExceededError(): ClusterError {
@@ -170,10 +189,11 @@ export class Quota {
    */
   #updateLeaseBytesWhenFull(quota: ClusterQuota | null): void {
     const { state } = this.#deps.applier;
-    this.#leaseBytesWhenFull =
-      quota === null || freeBytes(state, quota) > 0
-        ? Number.POSITIVE_INFINITY
-        : Math.min(this.#leaseBytesWhenFull, state.leaseBytes);
+    const hasRoom = quota === null || freeBytes(state, quota) > 0;
+    if (hasRoom) this.#reserve.reset();
+    this.#leaseBytesWhenFull = hasRoom
+      ? Number.POSITIVE_INFINITY
+      : Math.min(this.#leaseBytesWhenFull, getSessionBytes(state));
   }
 
   /**
@@ -182,10 +202,15 @@ export class Quota {
    * would keep using the instance.
    */
   #limitFor(quota: ClusterQuota, command: Command): number {
-    const isReport = updatesInstance(this.#deps.applier.state, command);
-    return quota.quotaBytes + (isReport ? 2 * marginBytes(quota) : 0);
+    const { state } = this.#deps.applier;
+    if (!updatesInstance(state, command)) return quota.quotaBytes;
+    return quota.quotaBytes + 2 * marginBytes(quota) + this.#reserve.getUsedBytesMax(state);
   }
 }
+
+/** Omits the leases of locks, which have their own reserve. */
+const getSessionBytes = ({ leaseBytes, leaseCounts, reserved }: TreeState): number =>
+  leaseBytes - Math.min(reserved.lockCount, leaseCounts.leases) * reserveRules.lockLeaseBytes;
 
 const freeBytes = (state: TreeState, quota: ClusterQuota): number =>
   quota.quotaBytes - quotaUsage(state, quota);
@@ -207,8 +232,8 @@ function updatesInstance(state: TreeState, command: Command | Operation): boolea
   );
 }
 
-/** Returns true if `command` adds data in some state. A follower fails these commands of a rejected batch. */
-export const mayGrow = (command: Command): boolean =>
+/** Returns true if `command` adds data in some state. */
+const mayGrow = (command: Command): boolean =>
   canGrowTree(command) || (command.kind === 'grant' && command.window === fileLeaseWindow);
 
 const growsSession = (command: Command, { session, seq, ackedBelow }: InSession): boolean =>

@@ -39,7 +39,7 @@ import { countMissingVoters } from './first-voters.ts';
 import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type Priority, type ProposalBatch, Proposals } from './proposals.ts';
-import { type Admission, mayGrow, type Quota } from './quota.ts';
+import type { Admission, Quota } from './quota.ts';
 import {
   getOrderGroup,
   isClusterCommand,
@@ -332,8 +332,11 @@ export class Writes {
       this.#leaderDiskFullUntilMs = nowMs + limits.diskCheckMs;
       this.#proposals.failBatch(batch, diskFullError(), bytesGrow);
     }
-    if (reason === 'quota')
-      this.#proposals.failBatch(batch, this.#deps.quota.createExceededError(), bytesMayGrow);
+    if (reason === 'quota') {
+      const { quota } = this.#deps;
+      const { commands = [] } = this.#forwardedBatches.find((each) => each.batch === batch) ?? {};
+      this.#proposals.failBatch(batch, quota.createExceededError(), quota.selectRejected(commands));
+    }
     this.#proposals.requeueBatch(batch);
     this.#retryAtMs = nowMs + retryMs;
   }
@@ -580,4 +583,3 @@ export class Writes {
 }
 
 const bytesGrow = (bytes: Uint8Array): boolean => canGrowTree(decodeEnvelope(bytes).command);
-const bytesMayGrow = (bytes: Uint8Array): boolean => mayGrow(decodeEnvelope(bytes).command);

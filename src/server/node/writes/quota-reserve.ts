@@ -1,0 +1,98 @@
+import { leaseId, noLease, toExpiry } from '../../../base/index.ts';
+import { type Path, sequencePath } from '../../../core/paths/index.ts';
+import {
+  bodyLength,
+  type Command,
+  commandGrowth,
+  countTowardsLimit,
+  type FileShape,
+  isInReserve,
+  isMove,
+  type Operation,
+  quotaFileUsage,
+  reserveRules,
+  type TreeState,
+} from '../../../core/tree/index.ts';
+
+/** Stands for the lease that a command grants. */
+const newLease = leaseId(1);
+const counterBytes = 16;
+
+/** Decides which commands may use the reserve beyond the cluster's quota. */
+export class QuotaReserve {
+  /** The lowest size of the data since the first move at a full quota, or `null` before that. */
+  #dataBytesBeforeMoves: number | null = null;
+
+  /** Call while the quota has room. */
+  reset(): void {
+    this.#dataBytesBeforeMoves = null;
+  }
+
+  /** Returns how much of the usage may be in the reserve, and so takes no room from other allowances. */
+  getUsedBytesMax({ reserved }: TreeState): number {
+    const movedBytes = this.#dataBytesBeforeMoves === null ? 0 : reserveRules.moveBytesMax;
+    return reserved.lockBytes + reserved.jobRecordBytes + movedBytes;
+  }
+
+  /** @param usedBytes  the usage of the quota that is full. */
+  admits(state: TreeState, command: Command, usedBytes: number): boolean {
+    const { leaseBytes, reserved } = state;
+    if (command.kind === 'grant')
+      return countTowardsLimit(state, 'leases') - reserved.lockCount < reserveRules.bareLeasesMax;
+    if (command.kind !== 'transaction') return !addsData(state, command);
+    const branches = [command.ifTrue, command.ifFalse].filter((branch) =>
+      branch.some((operation) => addsData(state, operation)),
+    );
+    if (branches.length === 0) return true;
+    if (!branches.every((branch) => isMovingBranch(state, branch))) return false;
+    // Concurrent commands may all delete the same file, so only the result shows what moves have added.
+    const reservedFileBytes =
+      reserved.jobRecordBytes +
+      reserved.lockBytes -
+      reserved.lockCount * reserveRules.lockLeaseBytes;
+    const dataBytes = usedBytes - leaseBytes - reservedFileBytes;
+    this.#dataBytesBeforeMoves = Math.min(this.#dataBytesBeforeMoves ?? dataBytes, dataBytes);
+    return dataBytes - this.#dataBytesBeforeMoves < reserveRules.moveBytesMax;
+  }
+}
+
+/** Returns true if the write grows the tree, other than by a lock or a job's record that has room. */
+function addsData(state: TreeState, write: Command | Operation): boolean {
+  if (commandGrowth(state, write) === 0) return false;
+  const file = describeWritten(write);
+  return file === null || !isInReserve(state, file);
+}
+
+function describeWritten(write: Command | Operation): FileShape | null {
+  if (write.kind === 'count') return { path: write.path, valueBytes: counterBytes, lease: noLease };
+  if (write.kind !== 'set' && write.kind !== 'create' && write.kind !== 'enqueue') return null;
+  const path = write.kind === 'set' ? write.path : sequencePath(write.prefix, 0);
+  const valueBytes = write.body.length;
+  if (write.kind === 'enqueue') return { path, valueBytes, lease: newLease };
+  return {
+    path,
+    valueBytes,
+    lease: write.ttlMs === undefined ? (write.lease ?? noLease) : toExpiry(0),
+  };
+}
+
+function isMovingBranch(state: TreeState, operations: readonly Operation[]): boolean {
+  const measure = (path: string): number => {
+    const file = state.files.get(path as Path);
+    return file === undefined ? 0 : quotaFileUsage(path as Path, bodyLength(file));
+  };
+  let addedBytes = 0;
+  const deletedPaths = new Set<string>();
+  for (const operation of operations) {
+    if (operation.kind === 'delete') deletedPaths.add(operation.path);
+    const file = describeWritten(operation);
+    if (file === null) continue;
+    deletedPaths.delete(file.path);
+    if (addsData(state, operation))
+      addedBytes += quotaFileUsage(file.path as Path, file.valueBytes) - measure(file.path);
+  }
+  return isMove(
+    addedBytes,
+    deletedPaths.values().reduce((bytes, path) => bytes + measure(path), 0),
+  );
+}
