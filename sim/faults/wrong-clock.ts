@@ -1,6 +1,16 @@
 // The wrong clocks of a run with expiring files. They are all on one machine, so the others can outvote it.
-import type { SimCluster } from '../cluster.ts';
+import type { Checkers } from '../checkers/checkers.ts';
 import type { Machine } from '../machine.ts';
+import type { Plan } from '../plan.ts';
+import type { World } from '../world.ts';
+
+type WrongClockDeps = {
+  readonly world: World;
+  readonly plan: Plan;
+  readonly machines: readonly Machine[];
+  readonly checkers: Checkers;
+  readonly coverageCounts: { wrongWallClocks: number };
+};
 
 const wallErrorsMs = [21 * 86_400_000, -21 * 86_400_000, 5000, -5000];
 /** A leader cannot tell a jump up to this size from a stall. */
@@ -10,14 +20,14 @@ const unsetMsMax = 4000;
 const roundingMs = 5;
 
 export class WrongClock {
-  readonly #cluster: SimCluster;
+  readonly #cluster: WrongClockDeps;
   #machine: Machine | null = null;
   /** The log index at the first fault. */
   #firstIndex = 0;
   #wallErrorMs = 0;
   #trustedJumpsMs = 0;
 
-  constructor(cluster: SimCluster) {
+  constructor(cluster: WrongClockDeps) {
     this.#cluster = cluster;
   }
 

@@ -183,6 +183,7 @@ test('the reference model matches the tree for random commands', () => {
   for (let seed = 1; seed <= scale(20); seed++) {
     const generator = new CommandGenerator(createPrng(seed));
     const model = new ReferenceModel();
+    model.tree.behaviourVersion = newestVersion;
     const states: TreeState[] = [];
     let state: TreeState = { ...emptyTree(), behaviourVersion: newestVersion };
     for (let n = 0; n < 1000; n++) {

@@ -35,7 +35,7 @@ export type {
 export { addsAuthData, permissionTypes, rootName } from './auth/types.ts';
 export { findUserAccess, type UserAccess } from './auth/user-access.ts';
 export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } from './authors.ts';
-export { findLiveFile, getExpiryTime, needsExpiringFiles } from './commands/expiry.ts';
+export { needsExpiringFiles } from './commands/expiry.ts';
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { awaitsSoleWriteVersion } from './commands/transaction.ts';
 export { CursorCache } from './cursors.ts';
@@ -112,6 +112,7 @@ export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';
 export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
 export { findRaiseObstacle, isBelowServedVersion } from './old-data.ts';
+export { findLiveFile, getExpiryTime } from './overdue.ts';
 export {
   findExceededDirectory,
   hiddenQuotaRefusal,

@@ -9,8 +9,8 @@ import {
   type Path,
   rootPath,
 } from '../paths/index.ts';
-import { findLiveFile } from './commands/expiry.ts';
 import type { CursorCache } from './cursors.ts';
+import { findLiveFile } from './overdue.ts';
 import type { View } from './state.ts';
 import { bodyLength } from './storage/stored.ts';
 import type { FileMatch, Stat } from './views.ts';

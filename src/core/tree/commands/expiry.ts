@@ -1,7 +1,6 @@
 // The rules for files that expire. The refusal texts are frozen (see `Refusal`).
 import {
   expiryAuthorName,
-  getDeadline,
   getLeftMs,
   isExpiry,
   type LeaseId,
@@ -11,46 +10,17 @@ import {
 import { isBelow, type Path, parsePath, sequencePath } from '../../paths/index.ts';
 import { internAuthor } from '../authors.ts';
 import type { Draft } from '../draft.ts';
-import type { TreeState, View } from '../state.ts';
+import { getExpiryTime, isDue } from '../overdue.ts';
 import { findAncestorFile } from '../storage/namespace.ts';
-import {
-  type Authorship,
-  type Command,
-  type File,
-  type Operation,
-  realTtlVersion,
-} from '../types.ts';
+import type { Authorship, Command, File, Operation } from '../types.ts';
 import { badMutation, type Refusal } from './guards.ts';
 
 type OfKind<Kind extends Command['kind']> = Extract<Command, { kind: Kind }>;
-type Times = Pick<TreeState, 'clusterTime' | 'uncountedMs'>;
 
 /** About 3,000 years, which keeps every expiry a safe integer. */
 const expiryTimeMsMax = 1e14;
 /** A write replaces a directory of up to this many overdue files. A larger one waits for `expireFiles`. */
 const replacedFilesMax = 128;
-
-/** Returns the time by which files expire. */
-export const getExpiryTime = ({ clusterTime, uncountedMs }: Times): number =>
-  clusterTime + uncountedMs;
-
-const isDue = (file: File | undefined, timeMs: number): boolean =>
-  file !== undefined && isExpiry(file.lease) && getDeadline(file.lease) <= timeMs;
-
-/**
- * Returns true if the file only awaits its deletion, so that the next command would not see it. A view of a
- * past revision has no such files.
- */
-const isOverdue = (
-  { behaviourVersion = 0, clusterTime, uncountedMs = 0 }: View,
-  file: File,
-): boolean => behaviourVersion >= realTtlVersion && isDue(file, (clusterTime ?? 0) + uncountedMs);
-
-/** Like `fileAt`, but a read of the latest state, which names no revision, misses an overdue file. */
-export function findLiveFile(view: View, path: Path, revision: number | null): File | null {
-  const file = view.files.get(path);
-  return file === undefined || (revision === null && isOverdue(view, file)) ? null : file;
-}
 
 /** Returns true if the command exists only from `expiringFilesVersion` on. */
 export function needsExpiringFiles(command: Command | Operation): boolean {

@@ -2,7 +2,7 @@
 // state machine, including the patterns, so changing one needs a new behaviour version.
 import { isExpiry, noLease } from '../../../base/index.ts';
 import { isInEtcd, type Path } from '../../paths/index.ts';
-import type { TreeState } from '../state.ts';
+import type { FileMap } from '../storage/file-map.ts';
 import { quotaFileUsage } from './directory-quotas.ts';
 
 const mib = 1024 * 1024;
@@ -73,7 +73,7 @@ export function countReserved(
 
 /** Returns true if the file is a lock or a job's record, and their total is within their part of the reserve. */
 export function isInReserve(
-  { files, reserved }: Pick<TreeState, 'files' | 'reserved'>,
+  { files, reserved }: { readonly files: FileMap; readonly reserved: ReservedTotals },
   file: FileShape,
 ): boolean {
   const kind = classify(file);
