@@ -18,3 +18,10 @@ export const getLeftMs = (expiry: number, timeMs: number): number =>
 
 /** The author of the deletion of an expired file. No account can have this name. */
 export const expiryAuthorName = '(expired)';
+
+/** Returns the expiry that the `lease` of a file stands for, or 0. */
+export const toExpiryOrZero = (lease: number): number => (isExpiry(lease) ? lease : 0);
+
+/** Returns true for a file that expires, unless it is a lock or a service instance, which must never be written back. */
+export const isExpiringData = (path: string, lease = 0): boolean =>
+  isExpiry(lease) && !path.startsWith('/lock/') && !path.startsWith('/service/');

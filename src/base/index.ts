@@ -44,6 +44,7 @@ export {
   changeClients,
   estimatePurpose,
   findPurposeProblem,
+  isByOperator,
   isSamePurpose,
   readStoredPurpose,
   toChangeLabel,
@@ -70,7 +71,15 @@ export {
   rethrowAsPartial,
   shareErrorClass,
 } from './errors.ts';
-export { expiryAuthorName, getDeadline, getLeftMs, isExpiry, toExpiry } from './expiry.ts';
+export {
+  expiryAuthorName,
+  getDeadline,
+  getLeftMs,
+  isExpiringData,
+  isExpiry,
+  toExpiry,
+  toExpiryOrZero,
+} from './expiry.ts';
 export { base64Key, toExportText } from './export-format.ts';
 export { showFileName } from './file-name.ts';
 export type { HistogramView } from './histogram.ts';

@@ -188,7 +188,7 @@ export class Admin {
     // The protocol cannot omit `allowsGaps` if a later field follows.
     const allowsBusyGaps = query.allowsGaps ? query.allowsBusyGaps : undefined;
     const request = { ...query, allowsBusyGaps, kind: 'history' } as const;
-    const { after, busy, changes, completeAfter, reader, through } = await this.#send(
+    const { after, busy, changes, completeAfter, passedExpiry, reader, through } = await this.#send(
       'Cannot read the history',
       request,
       options,
@@ -199,6 +199,7 @@ export class Admin {
       changes,
       completeAfter,
       reader,
+      passedExpiry,
       ...(busy && { busy }),
     };
   }

@@ -55,8 +55,8 @@ function renderAuthor(by: HistoryEntry['by']) {
 
 const renderGapNotice = (revision: number) => (
   <li key="gaps" class="gaps dim">
-    Up to revision {formatNumber(revision)}, the history omits counters, files with a lease or TTL,
-    and most versions of busy files.
+    Up to revision {formatNumber(revision)}, the history omits counters, files with a lease, the
+    writes of programs to files with a TTL, and most versions of busy files.
   </li>
 );
 
@@ -325,7 +325,9 @@ export class History extends Component<HistoryProps, HistoryState> {
         path={path}
         go={go}
         onReverted={this.refresh}
-        isRevertible={canEdit(entry.path) && !hasForeignLease && !needsLease(entry)}
+        isRevertible={
+          canEdit(entry.path) && !hasForeignLease && !needsLease(entry) && !isExpired(entry.by)
+        }
       />
     );
     const renderRows = (entries: readonly HistoryEntry[]) =>

@@ -311,7 +311,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect([await readAll('/old'), await readAll('/new')]).toEqual([before, {}]);
   });
 
-  test('shows the remaining time of a file, and keeps its expiry through an edit and two renames', async () => {
+  test('shows the remaining time of a file, and keeps its expiry through an edit, two renames and a revert', async () => {
     await site.client.set('/brief/a', 'x', { ttl: '7d' });
     const { lease } = await site.client.get('/brief/a');
     await pressAt('/brief/a', 'Edit');
@@ -328,14 +328,43 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await submitPath('/short/');
     const file = await site.client.get('/short/b');
     expect([file.body.length, file.lease]).toEqual([2, lease]);
+
+    await pressAt('/short/b', 'Revert');
+    await page.click('dialog .confirm');
+    await waitForNotice('Undid the change');
+    expect([await readAll('/short'), (await site.client.get('/brief/b')).lease]).toEqual([
+      {},
+      lease,
+    ]);
+  });
+
+  test('restores a file with its expiry, and asks before an edit creates an expired one', async () => {
+    await site.client.set('/session', 'x', { ttl: '7d' });
+    const { lease } = await site.client.get('/session');
+    await site.client.delete('/session');
+    await pressAt('/session', 'Restore');
+    await page.click('dialog:has-text("returns with its expiry") .confirm');
+    await waitForNotice('Restored /session');
+    expect((await site.client.get('/session')).lease).toBe(lease);
+
+    await pressAt('/session', 'Edit');
+    await waitFor('#editor:focus');
+    await page.keyboard.type('y');
+    await site.client.delete('/session');
+    await page.keyboard.press('Control+Enter');
+    await page.click('dialog .confirm');
+    await waitFor('.conflict:has-text("has expired")');
+    await page.click('button:text-is("Review changes")');
+    await page.click(
+      'dialog:has-text("it will never expire") .confirm:text-is("Create as permanent")',
+    );
+    await waitForNotice('Saved /session');
   });
 
   test('lists an expiry with its time, and asks before it makes a file permanent', async () => {
     await site.client.set('/expired', 'x', { ttl: '1s' });
     await navigate(page, '/expired/');
-    await page.click('.history li:has(.kind:text-is("expired")):has(time) button');
-    await waitFor('dialog:has-text("it will never expire")');
-    await page.keyboard.press('Escape');
+    await waitFor('.history li:has(.kind:text-is("expired")):has(time):not(:has(button))');
 
     await set('/was-permanent', 'x');
     await site.client.set('/was-permanent', 'x', { ttl: '7d' });

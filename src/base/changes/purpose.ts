@@ -52,6 +52,15 @@ export const toWriteSource = (label: ChangeLabel, firstRevision: number): WriteS
 export const toChangeLabel = ({ purpose, tag }: WriteSource): ChangeLabel =>
   purpose === undefined || typeof tag === 'number' ? tag : { tag, purpose };
 
+/**
+ * Returns true if an operator made a write, with a command or in the web view. A script claims a key as a
+ * program does, so a file that `put --if-absent` or `txn` creates does not count.
+ */
+export function isByOperator(purpose: ChangePurpose | undefined, isCreation: boolean): boolean {
+  if (purpose === undefined || purpose.client === 'program') return false;
+  return !(isCreation && /^(txn|put .*--if-absent)/.test(purpose.action));
+}
+
 export const isSamePurpose = (a: ChangePurpose, b: ChangePurpose): boolean =>
   a.client === b.client &&
   a.action === b.action &&

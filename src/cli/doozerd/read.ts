@@ -4,6 +4,7 @@ import {
   escapeControls,
   formatShellCommand,
   formatWallTime,
+  isExpiry,
 } from '../../base/index.ts';
 import { compileGlob, type Glob } from '../../core/paths/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
@@ -11,6 +12,7 @@ import {
   type LastWrite,
   listLastWrites,
   readDataDirectory,
+  readIdentity,
   walkStoredData,
 } from '../../server/daemon/index.ts';
 import { bytesField, jsonLine } from '../kit/output/output.ts';
@@ -82,6 +84,8 @@ async function printFiles(
   glob: Glob,
 ): Promise<number> {
   let status: number = readStatus.noMatch;
+  // `doozer backup put` needs to know on whose clock an expiry is.
+  const clusterId = (await readIdentity(disk))?.lineage?.clusterId ?? null;
   for await (const files of walkStoredData(disk, glob)) {
     if (status === readStatus.noMatch && files.length > 0) status = readStatus.done;
     const lines: string[] = [];
@@ -89,7 +93,14 @@ async function printFiles(
       if (body === null) {
         terminal.printError(`doozerd: the value of ${escapeControls(file.path)} is damaged`);
         status = readStatus.failed;
-      } else if (options.json) lines.push(jsonLine({ ...file, ...bytesField('body', body) }));
+      } else if (options.json)
+        lines.push(
+          jsonLine({
+            ...file,
+            ...(isExpiry(file.lease) && clusterId !== null && { clusterId }),
+            ...bytesField('body', body),
+          }),
+        );
       else if (glob.exactPath === null) lines.push(`${escapeControls(file.path)}\n`);
       else await terminal.write(body);
     }

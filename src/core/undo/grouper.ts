@@ -1,7 +1,7 @@
 // Groups writes into changes: by the id that their client gave, or else by a guess.
 import { formatRevisionRange, getRevisionBeforeChange } from '../../base/index.ts';
 import { commonPrefixLength } from '../paths/index.ts';
-import type { WriteRecord } from './record.ts';
+import { isOperatorWriteOfExpiringFile, type WriteRecord } from './record.ts';
 
 /** Some writes, from the first to the last. */
 export type Span = {
@@ -37,9 +37,9 @@ export const formatChangeName = (change: Change): string => change.id ?? formatR
 /** Returns true if only their timing suggests that the requests of a change belong together. */
 export const isGuess = ({ id, requestCount }: Change): boolean => id === null && requestCount > 1;
 
-/** Returns false for a write that concerns only a file with a lease, which may be a lock. */
-export const isUndoable = ({ isLeased, previous }: WriteRecord): boolean =>
-  previous === null ? !isLeased : !previous.isLeased;
+/** Returns false for a write to a file with a lease, which may be a lock, and for a program's write to one that expires. */
+export const isUndoable = (record: WriteRecord): boolean =>
+  !(record.previous ?? record).isLeased || isOperatorWriteOfExpiringFile(record);
 
 /** Identifies the sender of a write that records no connection. */
 export const toAuthorKey = ({ by, kind }: WriteRecord): string =>

@@ -38,5 +38,11 @@ export {
   UndoPlan,
   type Version,
 } from './plan.ts';
-export { type PastVersion, toWriteRecord, type WriteRecord } from './record.ts';
+export {
+  isOperatorWrite,
+  isOperatorWriteOfExpiringFile,
+  type PastVersion,
+  toWriteRecord,
+  type WriteRecord,
+} from './record.ts';
 export { describeGaps, describeLastCopies, formatPaths, listPlanWarnings } from './warnings.ts';

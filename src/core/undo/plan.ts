@@ -1,4 +1,5 @@
 // What an undo is going to write, in which order, and what it skips.
+import { isExpiringData } from '../../base/index.ts';
 import { findBlockingFiles } from '../paths/index.ts';
 import { type Fingerprint, toInteger } from './fingerprint.ts';
 import type { PastVersion } from './record.ts';
@@ -17,6 +18,13 @@ export type PlannedFile<Body> = {
   /** True if the history shows that no program made any of the writes to undo. */
   readonly isWrittenByHand?: boolean;
   /**
+   * Set if the file expires or did so, and no program has written it since `past`. It is `unreported` if
+   * the node is too old to tell an expiry from a lease, and `unknown` if the writes could not be read.
+   */
+  readonly operatorWrites?: 'known' | 'unreported' | 'unknown';
+  /** True if `past` is `null` only because that version would have expired by now. */
+  readonly hasPastExpired?: boolean;
+  /**
    * Set if a job that the undo must not rewind has written the file since. If another client wrote last,
    * `past` is the job's last version.
    */
@@ -28,7 +36,11 @@ type UndoStep<File> = { readonly file: File; readonly dependsOn: string | undefi
 
 /** Each text completes "it ...". The plan never has the last two, which arise while it is applied. */
 export const skipReasons = {
-  leased: 'has or had a lease or TTL',
+  leased: 'has or had a lease or TTL, and may be a lock',
+  program: 'has or had a TTL, and a program has written or deleted it',
+  expired: 'would have expired by now',
+  unknownWriter: 'has or had a TTL, and the backup does not show who changed it',
+  oldNode: 'has or had a lease or a TTL, and the node is too old to say which',
   changedLater: 'was changed again later',
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',
@@ -72,8 +84,10 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
   notDeletedCount = 0;
   /** The changes that overwrite a later write, because of `isForced`. */
   forcedCount = 0;
+  /** The expiries up to this one have passed. 0 if the node does not say. */
+  passedExpiry = 0;
   readonly options: PlanOptions;
-  /** The permanent files that were deleted. */
+  /** The deleted files that a move may have taken elsewhere. */
   readonly #deleted: File[] = [];
 
   constructor(options: PlanOptions) {
@@ -82,25 +96,35 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
 
   /** Compares the two versions of a file. `isChangedLater` protects the current one. */
   add(file: File, isChangedLater: boolean): void {
-    const { current, past, path } = file;
+    const { current, operatorWrites, past, path } = file;
     const { isForced, isOneChange, isOnlyDeleted, isProtected } = this.options;
     const isSameFile = past?.created === current?.created;
+    const isOperators = operatorWrites === 'known';
+    const didExpire = isExpiringData(path, past?.expiry);
+    if (didExpire && (past?.expiry ?? 0) <= this.passedExpiry) {
+      if (current === null) return this.skip(file, 'expired');
+      if (isOperators || !(current.isLeased || isSameFile))
+        return this.add({ ...file, past: null, hasPastExpired: true }, isChangedLater);
+    }
     if (isOnlyDeleted && (past === null || isSameFile)) {
       if (current?.isLeased === false) this.notDeletedCount += 1;
       return;
     }
-    if (past?.fingerprint === current?.fingerprint && past?.isLeased === current?.isLeased) {
+    const isSameValue = past?.fingerprint === current?.fingerprint;
+    const hasNewExpiry = isOperators && didExpire && past?.expiry !== current?.expiry;
+    if (isSameValue && past?.isLeased === current?.isLeased && !hasNewExpiry) {
       this.unchangedCount += 1;
-      const isRewritten = isOneChange && !isChangedLater && current?.isLeased === false;
+      const isWritable = current?.isLeased === false || (isOperators && didExpire);
+      const isRewritten = isOneChange && !isChangedLater && isWritable;
       if (isRewritten && !isOnlyDeleted && !isProtected(path) && !file.job)
         this.rewrites.push(file);
       return;
     }
-    if (past?.isLeased === false && !isSameFile) this.#deleted.push(file);
-    // Any file with a lease may be a lock, and a released lock's lease may still be alive. However, no
-    // lock is taken by overwriting a permanent file.
+    const mayHaveMoved = past?.isLeased === false || (didExpire && (isOperators || isOneChange));
+    if (mayHaveMoved && !isSameFile) this.#deleted.push(file);
+    const obstacle = findLeaseObstacle(file);
     const isOverwriting = isChangedLater || (isOnlyDeleted && current !== null);
-    if (past?.isLeased || (current?.isLeased && !isSameFile)) this.skip(file, 'leased');
+    if (obstacle !== null) this.skip(file, obstacle);
     else if (!isForced && isOverwriting) this.skip(file, 'changedLater');
     else if (isProtected(path)) this.skip(file, 'supervisor');
     else if (file.job?.isLatestWriter) this.skip(file, 'job');
@@ -168,6 +192,21 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
       ...writes.filter((file) => moves.has(file)),
     ].map((file) => ({ file, dependsOn: moves.get(file) }));
   }
+}
+
+/**
+ * Any file with a lease may be a lock, and a released lock's lease may still be alive. However, no lock is
+ * taken by overwriting a permanent file.
+ */
+function findLeaseObstacle(file: PlannedFile<unknown>): SkipReason | null {
+  const { current, operatorWrites, past, path } = file;
+  const isOverwritten = past?.isLeased === false && past.created === current?.created;
+  const leased = [past, isOverwritten ? null : current].filter((version) => version?.isLeased);
+  if (leased.length === 0) return null;
+  if (operatorWrites === 'unreported') return 'oldNode';
+  if (!leased.every((version) => isExpiringData(path, version?.expiry))) return 'leased';
+  if (operatorWrites === 'unknown') return 'unknownWriter';
+  return operatorWrites === 'known' ? null : 'program';
 }
 
 const toPaths = (files: readonly PlannedFile<unknown>[]): Set<string> =>

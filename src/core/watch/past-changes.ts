@@ -4,9 +4,12 @@
 import {
   type ClusterError,
   estimatePurpose,
+  expiryAuthorName,
   limits,
   must,
   noLease,
+  toExpiry,
+  toExpiryOrZero,
   toWriteSource,
   type WriteSource,
 } from '../../base/index.ts';
@@ -15,6 +18,7 @@ import {
   type Authorship,
   bodyLength,
   type File,
+  getExpiryTime,
   type Scan,
   StoredEvent,
   wasLeased,
@@ -50,6 +54,8 @@ export type PastEvent = Authorship & {
   readonly path: Path;
   readonly revision: number;
   readonly isLeased: boolean;
+  /** The written file's `lease` if that is an expiry, or else 0. */
+  readonly expiry: number;
   readonly source: WriteSource | undefined;
   /** The written file. As with the replaced one, use only its body. */
   readonly file: File | null;
@@ -60,6 +66,7 @@ export type PastEvent = Authorship & {
     /** The revision that wrote this version, or 0 if it is unknown. */
     readonly revision: number;
     readonly isLeased: boolean;
+    readonly expiry: number;
   } | null;
 };
 
@@ -70,6 +77,8 @@ export type PastChangesPage = {
   /** No change after this revision is omitted. It exceeds `after` only with `allowsGaps`. */
   readonly completeAfter: number;
   readonly events: readonly PastEvent[];
+  /** The expiries up to this one have passed. */
+  readonly passedExpiry?: number;
   /** With `allowsBusyGaps`, the gaps in matching files after `after`, including those beyond this page. */
   readonly busyGaps?: readonly BusyGap[];
   /** With `allowsBusyGaps`, the markers of the changes with an id that have writes in those gaps. */
@@ -111,7 +120,7 @@ export function* scanPastChanges(
   if (query.unit !== 'oldest') return 'compacted';
   const start = findGapsEnd(busyGaps);
   const events = page.events.filter(({ revision }) => revision > start);
-  return { after: start, through: Math.max(start, page.through), completeAfter, events };
+  return { ...page, after: start, through: Math.max(start, page.through), events };
 }
 
 const findGapsEnd = (gaps: readonly BusyGap[]): number =>
@@ -146,6 +155,7 @@ function* scanPage(
     through,
     ...boundary,
     events,
+    passedExpiry: toExpiry(getExpiryTime(history.current)),
     ...(markers.length > 0 && { markers }),
   });
   let [steps, bytes] = [0, 0];
@@ -350,13 +360,16 @@ export function toPastEvent(event: StoredEvent, source: WriteSource | undefined)
     by,
     wallSeconds,
     isLeased: lease !== noLease,
-    source,
+    expiry: toExpiryOrZero(lease),
+    // A request's entry starts with the deletions of the overdue files that it touches.
+    source: by?.name === expiryAuthorName ? undefined : source,
     file,
     previous: old && {
       file: old,
       created: old.created,
       revision: old.changed,
       isLeased: wasLeased(event),
+      expiry: toExpiryOrZero(old.lease),
     },
   };
 }
@@ -383,6 +396,7 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
           by: commit.by,
           wallSeconds: commit.wallSeconds,
           isLeased: kv.etcdLease !== 0n,
+          expiry: 0,
           source,
           file: kv.file,
           previous: previous && {
@@ -391,6 +405,7 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
               previous.file?.created || etcdTimeline.estimateTreeRevision(previous.createRevision),
             revision: previous.file?.changed ?? 0,
             isLeased: previous.etcdLease !== 0n,
+            expiry: 0,
           },
         };
       }

@@ -1,15 +1,28 @@
 // Decides which events the history drops first: those that an operator is least likely to undo.
-import { type ChangeLabel, noLease } from '../../base/index.ts';
+import {
+  type ChangeLabel,
+  type ChangePurpose,
+  expiryAuthorName,
+  isByOperator,
+  isExpiringData,
+  noLease,
+} from '../../base/index.ts';
 import { controlDirectory } from '../paths/index.ts';
 import { type Command, type Event, type Operation, StoredEvent } from '../tree/index.ts';
 
 const controlPrefix = `${controlDirectory}/`;
 
-/** Returns true for an event that no undo reverts: one that concerns only /ctl or files with a lease. */
-export function isTransient(event: Event): boolean {
+/**
+ * Returns true for an event that no undo reverts: one that concerns only /ctl or files with a lease or an
+ * expiry, unless an operator wrote or deleted a file that expires.
+ */
+export function isTransient(event: Event, purpose?: ChangePurpose): boolean {
   if (!(event instanceof StoredEvent) || event.kind === 'nop') return true;
-  const isPermanent = event.file?.lease === noLease || event.previousFile?.lease === noLease;
-  return !isPermanent || event.path.startsWith(controlPrefix);
+  const { by, file, path, previousFile: old } = event;
+  if (path.startsWith(controlPrefix)) return true;
+  if (file?.lease === noLease || old?.lease === noLease) return false;
+  if (!isByOperator(purpose, old === null) || by?.name === expiryAuthorName) return true;
+  return !isExpiringData(path, (old ?? file)?.lease);
 }
 
 const setsPermanentFile = (operation: Operation): boolean =>

@@ -1,8 +1,8 @@
 import { sameBytes } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { ancestorPaths, findBlockingFiles, type Path } from '../../core/paths/index.ts';
+import type { FileChangeStep } from './change-step.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
-import type { FileChangeStep } from './steps.ts';
 
 export type ImportChange = {
   readonly path: string;

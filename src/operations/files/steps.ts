@@ -11,21 +11,9 @@ import {
 } from '../../base/index.ts';
 import { type Client, del, put, sendAlone, when } from '../../client/index.ts';
 import { OperationError, throwWithUnknownEffect } from '../errors.ts';
-import { formatFileCount, type ListedFile } from './listing.ts';
-
-/** The change to one file: a write, a deletion, or both for a move. */
-export type FileChangeStep = {
-  /** `revision` is that of the file to replace, or 0 if there must be none. */
-  readonly write?: ListedFile & {
-    readonly body: Uint8Array;
-    readonly lease?: number;
-    /** If true, it is also a conflict if the file has been deleted. */
-    readonly mustExist?: boolean;
-  };
-  readonly remove?: ListedFile;
-  /** With `onConflict`, this step is skipped too if the earlier step for that path was skipped. */
-  readonly dependsOn?: string | undefined;
-};
+import type { FileChangeStep } from './change-step.ts';
+import { ExpiringSteps } from './expiring-steps.ts';
+import { formatFileCount } from './listing.ts';
 
 export type Steps = AsyncIterable<FileChangeStep> | Iterable<FileChangeStep>;
 
@@ -77,6 +65,8 @@ export type BulkOperation = {
   readonly stepCount?: number;
   /** If given, a step that conflicts with another client's write is skipped and reported here. */
   readonly onConflict?: ConflictListener;
+  /** Receives each file that is not written, because it has expired. */
+  readonly onExpired?: (path: string) => Promise<void>;
   /** Files that the caller leaves out. With `onConflict`, a step that depends on one is skipped too. */
   readonly excludedPaths?: Iterable<string>;
   /** Receives the steps of each batch once they are applied or skipped. */
@@ -86,7 +76,8 @@ export type BulkOperation = {
 };
 
 /**
- * Applies the steps in order, and warns first if they need several transactions.
+ * Applies the steps in order, and warns first if they need several transactions. The count omits the
+ * files that have expired.
  *
  * @throws OperationError if another client has changed one of the files, unless there is an
  * `onConflict`.
@@ -94,11 +85,29 @@ export type BulkOperation = {
 export async function applySteps(
   client: Client,
   steps: Steps,
-  { name, onConflict, resumeAdvice, stepCount, excludedPaths, onDone, notify, show }: BulkOperation,
+  {
+    name,
+    onConflict,
+    onExpired,
+    resumeAdvice,
+    stepCount,
+    excludedPaths,
+    onDone,
+    notify,
+    show,
+  }: BulkOperation,
 ): Promise<{ readonly count: number; readonly isAtomic: boolean }> {
   let count = 0;
   let isAtomic = true;
+  let expiredCount = 0;
   const skippedPaths = new Set(excludedPaths);
+  const expiring = new ExpiringSteps(client, (batch) => applyBatch(client, batch));
+  const apply: BatchWriter = async (batch) => {
+    for (const path of await expiring.apply(batch)) {
+      expiredCount++;
+      await onExpired?.(path);
+    }
+  };
   try {
     for await (const batch of toBatches(steps)) {
       if (isAtomic && !isWhole(batch)) {
@@ -106,8 +115,8 @@ export async function applySteps(
         notify?.(`warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
       }
       await (onConflict
-        ? applySkippingConflicts(client, batch.steps, skippedPaths, onConflict)
-        : applyBatch(client, batch.steps));
+        ? applySkippingConflicts(apply, batch.steps, skippedPaths, onConflict)
+        : apply(batch.steps));
       count += batch.steps.length;
       onDone?.(batch.steps);
       show?.(
@@ -127,7 +136,7 @@ export async function applySteps(
       : `another client changed a file during ${name}; ${outcome} (${error.message})`;
     throw new OperationError(line, 'conflict', isAtomic ? 'none' : 'unknown');
   }
-  return { count, isAtomic };
+  return { count: count - expiredCount, isAtomic };
 }
 
 const conflictCodes: readonly ErrorCode[] = [
@@ -136,8 +145,10 @@ const conflictCodes: readonly ErrorCode[] = [
   'ERR_NOT_DIRECTORY',
 ];
 
+type BatchWriter = (steps: readonly FileChangeStep[]) => Promise<void>;
+
 async function applySkippingConflicts(
-  client: Client,
+  apply: BatchWriter,
   steps: readonly FileChangeStep[],
   skippedPaths: Set<string>,
   onConflict: ConflictListener,
@@ -147,7 +158,7 @@ async function applySkippingConflicts(
   for (const { items, halve } of listAttempts(steps)) {
     const hasDependent = items.some(isDependent);
     try {
-      if (!hasDependent && (await tryApplyBatch(client, items))) continue;
+      if (!hasDependent && (await tryApplyBatch(apply, items))) continue;
       if (items.length > 1) {
         halve();
         continue;
@@ -164,9 +175,12 @@ async function applySkippingConflicts(
 }
 
 /** Returns false after a conflict. */
-async function tryApplyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<boolean> {
+async function tryApplyBatch(
+  apply: BatchWriter,
+  steps: readonly FileChangeStep[],
+): Promise<boolean> {
   try {
-    await applyBatch(client, steps);
+    await apply(steps);
     return true;
   } catch (error) {
     if (error instanceof ClusterError && conflictCodes.includes(error.code)) return false;

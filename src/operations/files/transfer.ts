@@ -1,8 +1,9 @@
 // Plans the copy or the move of a file or a directory.
-import { isExpiry, limits, type ProgressReporter } from '../../base/index.ts';
+import { isExpiry, limits, type ProgressReporter, toExpiryOrZero } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { OperationError } from '../errors.ts';
+import type { FileChangeStep } from './change-step.ts';
 import {
   directoryPrefix,
   listFiles,
@@ -12,7 +13,6 @@ import {
   walkPrefixResuming,
 } from './listing.ts';
 import { isPresenceFile } from './presence.ts';
-import type { FileChangeStep } from './steps.ts';
 
 export type TransferRequest = {
   readonly source: string;
@@ -30,6 +30,7 @@ export type TransferPlan = {
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
   /** Those of `sourcePaths` that have a lease. */
   readonly leasedPaths: readonly string[];
+  /** The files with a lease or a TTL that a copy would replace with a permanent one. */
   readonly leasedTargetPaths: readonly string[];
   /** Those of `leasedPaths` whose lease a program holds, and that do not merely have a TTL. */
   readonly ownedPaths: readonly string[];
@@ -83,6 +84,9 @@ export async function planTransfer(
   const [obstacle] = findBlockingFiles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
   const leasedPaths = sourceFiles.filter(({ lease }) => lease).map(({ path }) => path);
+  const expiring = new Set(
+    sourceFiles.filter(({ lease = 0 }) => isExpiry(lease)).map(({ path }) => toTargetPath(path)),
+  );
   const counts = { omitted: 0, leased: 0 };
   async function* readSteps(): AsyncGenerator<FileChangeStep> {
     for await (const [path, { body, lease, revision }] of readSource(client, source, request)) {
@@ -90,14 +94,16 @@ export async function planTransfer(
         counts.omitted++;
         continue;
       }
-      if (lease !== 0 && !isMove) counts.leased++;
+      if (lease !== 0 && !isExpiry(lease) && !isMove) counts.leased++;
       const write = {
         path: toTargetPath(path),
         body,
         revision: existingRevisionByPath.get(toTargetPath(path)) ?? 0,
       };
       rejectClusterPath(write.path);
-      yield isMove ? { write: { ...write, lease }, remove: { path, revision } } : { write };
+      yield isMove
+        ? { write: { ...write, lease }, remove: { path, revision } }
+        : { write: { ...write, lease: toExpiryOrZero(lease) } };
     }
   }
 
@@ -110,7 +116,7 @@ export async function planTransfer(
       .filter(({ lease = 0 }) => lease !== 0 && !isExpiry(lease))
       .map(({ path }) => path),
     leasedTargetPaths: existing
-      .filter(({ lease, path }) => lease && wanted.has(path))
+      .filter(({ lease, path }) => lease && wanted.has(path) && !expiring.has(path))
       .map(({ path }) => path),
     offered: [
       ...sourcePaths.map((path) => ({ path: toTargetPath(path), origin: path })),

@@ -2,6 +2,7 @@
 import { limits, must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { isAtOrBelow, type Path } from '../../core/paths/index.ts';
+import { isOperatorWrite } from '../../core/undo/index.ts';
 import type { PastChange } from '../../protocol/native/index.ts';
 import { ignoreErrors, OperationError } from '../errors.ts';
 import { isClusterPath } from '../files/listing.ts';
@@ -125,6 +126,49 @@ const toEntry = ({ by, kind, path, previous, revision }: PastChange): HistoryEnt
   wasLeased: previous?.isLeased === true,
 });
 
+/** The expiry of the version that a change replaced. */
+export type ReplacedExpiry = {
+  readonly expiry: number;
+  readonly hasPassed: boolean;
+  readonly isByOperator: boolean;
+};
+
+/** Returns `null` unless the change at `revision` replaced or deleted a file with a TTL. */
+export async function readReplacedExpiry(
+  client: Client,
+  path: string,
+  revision: number,
+): Promise<ReplacedExpiry | null> {
+  const { changes, passedExpiry = 0 } = await readChangesFrom(client, path, revision, false);
+  const expiry = changes[0].previous?.expiry ?? 0;
+  if (expiry === 0) return null;
+  return { expiry, hasPassed: expiry <= passedExpiry, isByOperator: isOperatorWrite(changes[0]) };
+}
+
+const goneError = (revision: number): OperationError =>
+  new OperationError(`Revision ${revision} is not in this node's history`);
+
+/** Returns the page that starts with a file's change at `revision`. @throws OperationError */
+async function readChangesFrom(
+  client: Client,
+  path: string,
+  revision: number,
+  includesBodies: boolean,
+) {
+  const query = {
+    glob: path,
+    unit: 'revision',
+    after: revision - 1,
+    includesBodies,
+    allowsGaps: true,
+    allowsBusyGaps: true,
+  } as const;
+  const page = await client.admin.history(query).catch(ignoreErrors('ERR_COMPACTED'));
+  const [change, next] = page?.changes ?? [];
+  if (change?.revision !== revision) throw goneError(revision);
+  return { changes: [change, next] as const, passedExpiry: page?.passedExpiry };
+}
+
 /**
  * Returns the values of a file before and after its change at `revision`. Each is `null` if there was no file.
  *
@@ -135,24 +179,13 @@ export async function readVersions(
   path: string,
   revision: number,
 ): Promise<{ readonly before: Uint8Array | null; readonly after: Uint8Array | null }> {
-  const gone = new OperationError(`Revision ${revision} is not in this node's history`);
-  const query = {
-    glob: path,
-    unit: 'revision',
-    after: revision - 1,
-    includesBodies: true,
-    allowsGaps: true,
-    allowsBusyGaps: true,
-  } as const;
-  const [change, next] =
-    (await client.admin.history(query).catch(ignoreErrors('ERR_COMPACTED')))?.changes ?? [];
-  if (change?.revision !== revision) throw gone;
+  const [change, next] = (await readChangesFrom(client, path, revision, true)).changes;
   const before = change.previous?.body ?? null;
   if (change.kind === 'delete') return { before, after: null };
   if (next?.previous?.revision === revision) return { before, after: next.previous.body };
   const event = await findEvent(client, path, revision).catch(ignoreErrors('ERR_COMPACTED'));
   const after = event?.body ?? (await findWrittenBodies(client, path, [change])).get(revision);
-  if (after === undefined) throw gone;
+  if (after === undefined) throw goneError(revision);
   return { before, after };
 }
 

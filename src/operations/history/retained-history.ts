@@ -15,6 +15,8 @@ export type RetainedHistory = {
   /** The revision that the changes follow. */
   readonly after: number;
   readonly changes: AsyncIterable<PastChange>;
+  /** The expiries up to this one have passed. 0 if the node does not say. */
+  readonly passedExpiry: number;
   /**
    * Returns the revision after which the pages read so far omit nothing, which is `after` if they have
    * no gaps. A busy node can raise it during the read, so call this after consuming `changes`.
@@ -73,6 +75,7 @@ export async function readHistory(
   return {
     after: first.after,
     changes: readAll(),
+    passedExpiry: first.passedExpiry ?? 0,
     busyGaps,
     missingWrites,
     getCompleteAfter: () => Math.max(first.after, completeAfter),

@@ -5,6 +5,7 @@ import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/inde
 import { walkResuming } from '../files/listing.ts';
 import type { BusyGap } from '../history/retained-history.ts';
 import { JobRecords } from './job-records.ts';
+import { OperatorWrites } from './operator-writes.ts';
 import { checkFileCount, type FilePlan, type PastFile, type PlannedChange } from './plan.ts';
 import type { Selection } from './selection.ts';
 
@@ -21,6 +22,7 @@ export class FileCollector {
   readonly #plan: FilePlan;
   readonly #selection: Selection;
   readonly #jobRecords: JobRecords;
+  readonly #operatorWrites: OperatorWrites;
   /** Selects the writes of one change. `null` selects all. */
   readonly #matches: ((record: WriteRecord) => boolean) | null;
   readonly #show: ProgressReporter;
@@ -36,6 +38,7 @@ export class FileCollector {
     this.#plan = plan;
     this.#selection = selection;
     this.#jobRecords = new JobRecords(plan, selection);
+    this.#operatorWrites = new OperatorWrites(plan);
     this.#matches = matches;
     this.#show = show;
   }
@@ -46,12 +49,16 @@ export class FileCollector {
     const known = this.#fileByPath.get(path)?.file;
     if (known === undefined && this.#matches?.(record) === false) return;
     await this.#jobRecords.follow(record, readPrevious);
+    const storePrevious = async (): Promise<PastFile | null> =>
+      previous && this.#plan.storeVersion(previous, await readPrevious());
     if (known !== undefined) {
+      await this.#operatorWrites.follow(record, storePrevious);
       if (this.#matches === null || !known.needsValues) return known.skip(record);
       const replaced = previous && this.#plan.bodies.fingerprint(await readPrevious());
       return known.follow(record, this.#matches(record), replaced);
     }
-    const past = previous && (await this.#plan.storeVersion(previous, await readPrevious()));
+    const past = await storePrevious();
+    await this.#operatorWrites.follow(record, async () => past);
     if (this.#matches !== null) this.#plan.undoneSenders.add(toSenderKey(record));
     const isNew = past === null && !isLeased;
     const { size } = this.#fileByPath.set(path, { file: new ChangedFile(record), past, isNew });
@@ -79,7 +86,11 @@ export class FileCollector {
       for (const [i, { file, isNew, past }] of batch.entries()) {
         const current = await plan.storeCurrent(found[i] ?? null);
         const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
-        const planned = { path: file.path, past, current, isWrittenByHand };
+        const planned = await this.#operatorWrites.mark(
+          client,
+          { path: file.path, past, current, isWrittenByHand },
+          this.#matches === null ? undefined : file.firstRevision,
+        );
         const lacksPast = this.#lacksPast(file, after);
         const isChangedLater = this.#matches !== null && file.isChangedLater(current);
         const jobRecord = await this.#jobRecords.protect(client, planned, lacksPast);
@@ -89,7 +100,8 @@ export class FileCollector {
         else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
           if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');
         } else {
-          if (current === null && isNew) plan.addCreatedAndDeleted(file.path);
+          if (current === null && planned.past === null && isNew)
+            plan.addCreatedAndDeleted(file.path);
           plan.add(planned, false);
         }
       }

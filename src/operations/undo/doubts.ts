@@ -78,8 +78,9 @@ export async function findMassDeletion(
   const { changes } = plan;
   // These stay however early the target is, so they must not outnumber the deleted files.
   const records = new Set(plan.listSkipped('job').map(({ path }) => path));
-  const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
-  const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
+  const permanent = changes.filter(({ current, past }) => !(past ?? current)?.isLeased);
+  const deleted = new Set(permanent.filter(({ past }) => past === null).map(({ path }) => path));
+  const kept = new Set(permanent.filter(({ past }) => past !== null).map(({ path }) => path));
   for (const { glob, matches } of selectors) {
     if (kept.size >= deleted.size) return null;
     for await (const { lease, path } of client.walk(glob.text)) {

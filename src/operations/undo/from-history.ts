@@ -53,6 +53,7 @@ export async function collectChanges(
   }
   checkNoMissingWrite(history, request);
   collector.setBusyGaps(listAffectedFiles(history, request, range));
+  plan.passedExpiry = history.passedExpiry;
   plan.gapsEndRevision = getCompleteAfter() > after ? getCompleteAfter() : 0;
 }
 

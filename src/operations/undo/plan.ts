@@ -1,5 +1,5 @@
 // The plan of one undo, with its bodies and what it shows about the arguments.
-import { limits } from '../../base/index.ts';
+import { limits, toExpiryOrZero } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import {
   type Fingerprint,
@@ -11,7 +11,7 @@ import {
   type Version,
 } from '../../core/undo/index.ts';
 import { OperationError } from '../errors.ts';
-import type { FileChangeStep } from '../files/steps.ts';
+import type { FileChangeStep } from '../files/change-step.ts';
 import type { SelectedArgument, Selection } from './selection.ts';
 
 /** Holds the values of a plan, which may not fit in memory. */
@@ -33,6 +33,15 @@ export function checkFileCount(count: number): void {
   );
 }
 
+export const toPastVersion = ({
+  created,
+  lease,
+}: Readonly<Record<'created' | 'lease', number>>): PastVersion => ({
+  created,
+  isLeased: lease !== 0,
+  expiry: toExpiryOrZero(lease),
+});
+
 export class FilePlan extends UndoPlan<PlannedChange> {
   readonly bodies: PlanBodies;
   /** The files that were created after the target, and deleted again. */
@@ -52,10 +61,14 @@ export class FilePlan extends UndoPlan<PlannedChange> {
     this.unchangedArguments = new Set(selection.arguments);
   }
 
-  async storeVersion({ created, isLeased }: PastVersion, body: Uint8Array): Promise<PastFile> {
+  async storeVersion(
+    { created, expiry, isLeased }: PastVersion,
+    body: Uint8Array,
+  ): Promise<PastFile> {
     return {
       created,
       isLeased,
+      expiry,
       fingerprint: this.bodies.fingerprint(body),
       body: await this.bodies.add(body),
     };
@@ -64,7 +77,7 @@ export class FilePlan extends UndoPlan<PlannedChange> {
   async storeCurrent(file: FileContent | null): Promise<PlannedChange['current']> {
     if (file === null) return null;
     const { body, created, lease, revision } = file;
-    return { ...(await this.storeVersion({ created, isLeased: Boolean(lease) }, body)), revision };
+    return { ...(await this.storeVersion(toPastVersion({ created, lease }), body)), revision };
   }
 
   override add(file: PlannedChange, isChangedLater: boolean): void {
@@ -90,7 +103,8 @@ export class FilePlan extends UndoPlan<PlannedChange> {
       if (past === null) yield { remove: { path, revision }, dependsOn };
       else {
         const body = await this.bodies.read(past.body);
-        yield { write: { path, revision, body, mustExist: current !== null }, dependsOn };
+        const lease = past.expiry ?? 0;
+        yield { write: { path, revision, body, lease, mustExist: current !== null }, dependsOn };
       }
     }
   }

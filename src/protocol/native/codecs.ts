@@ -87,6 +87,25 @@ export const withDefault = <T>(
 export const optional = <T>(part: MsgpackCodec<T>): TrailingMsgpackCodec<T | undefined> =>
   withDefault(undefined, part as MsgpackCodec<T | undefined>);
 
+/** Like `optional`, but nil if it is `undefined` and a later field follows. */
+export const skippable = <T>({
+  write,
+  read,
+}: MsgpackCodec<T>): TrailingMsgpackCodec<T | undefined> => ({
+  write: (to, value) => (value === undefined ? to.null() : write(to, value)),
+  read: (from) => (from.valuesLeftInList === 0 || from.consumeNull() ? undefined : read(from)),
+  isOmitted: (value) => value === undefined,
+});
+
+/** Like `optional`, and also omitted before the protocol `version`. */
+export const since = <T>(
+  version: number,
+  part: MsgpackCodec<T>,
+): TrailingMsgpackCodec<T | undefined> => ({
+  ...optional(part),
+  isOmitted: (value, to) => value === undefined || to.version < version,
+});
+
 export const list = <T>(
   { write, read }: MsgpackCodec<T>,
   lengthMax?: number,

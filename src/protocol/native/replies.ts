@@ -14,6 +14,8 @@ import {
   record,
   revision,
   signed,
+  since,
+  skippable,
   text,
   unpack,
   whole,
@@ -291,7 +293,7 @@ const kinds = {
     changes: list(pastChange),
     completeAfter: whole,
     reader: record({ name: text, address: text }),
-    busy: optional(
+    busy: skippable(
       record({
         gaps: list(record({ path: text, first: whole, last: whole })),
         writes: list(
@@ -299,6 +301,7 @@ const kinds = {
         ),
       }),
     ),
+    passedExpiry: since(19, whole),
   }),
   /** Reply to `lostValues`. See `LostValuesPage`. */
   lostValues: kind(32, {

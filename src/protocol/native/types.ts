@@ -295,6 +295,8 @@ export type HistoryPage = {
   readonly completeAfter: number;
   /** The author that the node would record for this client. */
   readonly reader: Omit<WrittenBy, 'time'>;
+  /** The expiries up to this one have passed. Later ones may have, too. Absent from the nodes of 0.11.0. */
+  readonly passedExpiry?: number | undefined;
   /** Present only with `allowsBusyGaps`, if versions of selected files are missing after `after`. */
   readonly busy?:
     | {
@@ -320,14 +322,17 @@ export type PastChange = {
   readonly kind: 'set' | 'delete';
   readonly path: string;
   readonly revision: number;
-  /** True if the written file has a lease. */
+  /** True if the written file has a lease or an expiry. */
   readonly isLeased: boolean;
+  /** With `isLeased`: the expiry, which a write can pass as its `lease`, or 0 for a lease. Absent from the nodes of 0.11.0. */
+  readonly expiry?: number | undefined;
   readonly by: WrittenBy | null;
   /** The replaced or deleted file, if there was one. `body` is `null` unless it was requested. */
   readonly previous: {
     /** May be an estimate for an etcd key that was replaced before the node restarted. */
     readonly created: number;
     readonly isLeased: boolean;
+    readonly expiry?: number | undefined;
     readonly body: Uint8Array | null;
     /** The revision that wrote it. 0 if it is unknown. */
     readonly revision?: number | undefined;

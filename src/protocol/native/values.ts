@@ -32,6 +32,8 @@ import {
   record,
   revision,
   signed,
+  since,
+  skippable,
   type TrailingMsgpackCodec,
   term,
   text,
@@ -348,9 +350,11 @@ export const pastChange: MsgpackCodec<PastChange> = record({
       isLeased: flag,
       body: orNull(bytes),
       revision: optional(whole),
+      expiry: since(19, whole),
     }),
   ),
-  source: optional(writeSource),
+  source: skippable(writeSource),
+  expiry: since(19, whole),
 });
 
 const memberHealth: MsgpackCodec<MemberHealth> = record({

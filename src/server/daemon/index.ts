@@ -12,6 +12,7 @@ export type { DataDirReport } from '../wal/index.ts';
 export {
   type LastWrite,
   listLastWrites,
+  readIdentity,
   type StoredDataFile,
   walkStoredData,
 } from '../wal/index.ts';

@@ -4,8 +4,10 @@ import { ignoreErrors } from '../../operations/errors.ts';
 import { type ChangesPage, describeChanges } from '../../operations/history/changes.ts';
 import {
   type HistoryPage,
+  type ReplacedExpiry,
   type RevisionRange,
   readLatestChanges,
+  readReplacedExpiry,
   readVersions,
 } from '../../operations/history/pages.ts';
 import { withReader } from './connection.ts';
@@ -30,3 +32,6 @@ export const readChangeNotes = (path: string, range: RevisionRange): Promise<Cha
 
 export const readChangeVersions = (path: string, revision: number) =>
   withReader((client) => readVersions(client, path, revision));
+
+export const readChangeExpiry = (path: string, revision: number): Promise<ReplacedExpiry | null> =>
+  withReader((client) => readReplacedExpiry(client, path, revision));

@@ -3,7 +3,12 @@
 export { resetReader } from './connection.ts';
 export { readDirectory } from './directory.ts';
 export { formatExport } from './export-json.ts';
-export { readChangeNotes, readChangeVersions, readHistoryPage } from './history.ts';
+export {
+  readChangeExpiry,
+  readChangeNotes,
+  readChangeVersions,
+  readHistoryPage,
+} from './history.ts';
 export { findFileAbove } from './new-paths.ts';
 export {
   checkDeletion,

@@ -25,7 +25,7 @@ import { openWriter, toPartialFailure, toRequestError, withReader } from './conn
 import type { Objection } from './programs.ts';
 import { checkValues } from './programs.ts';
 
-export type StepOutcome = 'applied' | 'excluded' | 'conflict' | 'lastCopy';
+export type StepOutcome = 'applied' | 'excluded' | 'conflict' | 'lastCopy' | 'expired';
 
 /** An excerpt is `null` where the file does not exist. */
 export type UndoRow = {
@@ -124,6 +124,7 @@ export class UndoRun {
         excludedPaths: this.listPaths('excluded', 'conflict'),
         onConflict: async (path, isDependent) =>
           void this.#outcomeByPath.set(path, isDependent ? 'lastCopy' : 'conflict'),
+        onExpired: async (path) => void this.#outcomeByPath.set(path, 'expired'),
         onDone: (steps) => {
           for (const { remove, write } of steps) {
             const path = (write ?? remove)?.path ?? '';

@@ -27,6 +27,11 @@ const checkMs = 200;
 /** A file that the account may not read looks like a deleted one. */
 const lostPermission = 'You no longer have permission to change this file.';
 
+const expiredNotice = 'The file has expired or was deleted while you were editing.';
+
+const hasExpired = ({ base, replaced }: Draft): boolean =>
+  base.bytes === null && isExpiry(replaced?.lease ?? 0);
+
 type EditorProps = {
   readonly draft: Draft;
   /** The current state of the draft's file. */
@@ -146,6 +151,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     const { path, base, replaced } = this.draft;
     const { error } = check;
     const binaryWarning = describeControlCharacter(this.draft.text);
+    const losesExpiry = hasExpired(this.draft);
     const isDoubtful = error !== null || binaryWarning !== null;
     const overwrites = replaced !== null && base.bytes !== null;
     return confirmCheckedSave({
@@ -162,6 +168,9 @@ export class Editor extends Component<EditorProps, EditorState> {
               while you were editing.
             </p>
           )}
+          {losesExpiry && (
+            <p class="message">{expiredNotice} If you create it again, it will never expire.</p>
+          )}
           <Diff path={path} before={base.bytes} after={bytes} startsRevealed />
           {base.lease !== 0 && (
             <p class="dim">
@@ -172,8 +181,14 @@ export class Editor extends Component<EditorProps, EditorState> {
           )}
         </>
       ),
-      action: overwrites ? 'Overwrite' : isDoubtful ? 'Save anyway' : 'Save',
-      isDestructive: overwrites || isDoubtful,
+      action: losesExpiry
+        ? 'Create as permanent'
+        : overwrites
+          ? 'Overwrite'
+          : isDoubtful
+            ? 'Save anyway'
+            : 'Save',
+      isDestructive: losesExpiry || overwrites || isDoubtful,
       isWide: true,
       write: () => this.save(bytes, base),
     });
@@ -232,10 +247,13 @@ export class Editor extends Component<EditorProps, EditorState> {
     const { base, path, replaced } = this.draft;
     if (replaced === null) return null;
     const verb = replaced.bytes === null ? 'created' : 'changed';
+    const missing = hasExpired(this.draft)
+      ? `${expiredNotice} Saving creates it again, without a TTL.`
+      : 'The file was deleted while you were editing. Saving creates it again.';
     const what =
       base.bytes === null
         ? canWrite(path)
-          ? 'The file was deleted while you were editing. Saving creates it again.'
+          ? missing
           : lostPermission
         : `The file was ${verb} at ${formatRevision(this.draft.path, base.revision)}${base.by === null ? '' : ` by ${base.by}`}. Copy what you need from that change, and review again.`;
     return (
@@ -254,6 +272,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     const { check, isFormattable, objection, problem } = this.state;
     const { language, error, summary } = check;
     const { card } = this.props;
+    const gone = isExpiry(base.lease) ? 'has expired or was deleted' : 'was deleted';
     const isOutdated =
       card !== null &&
       card.revision >= base.revision &&
@@ -276,7 +295,7 @@ export class Editor extends Component<EditorProps, EditorState> {
           {!canWrite(path) && replaced === null && lostPermission}
           {isOutdated && canWrite(path) && (
             <>
-              The file was {card.file === null ? 'deleted' : 'changed'} since you opened it.{' '}
+              The file {card.file === null ? gone : 'was changed'} since you opened it.{' '}
               <button type="button" onClick={this.showOtherChange}>
                 Show the change
               </button>

@@ -1,5 +1,5 @@
 // The buttons of the selected file or directory, and their dialogs.
-import { formatByteSize, isExpiry, limits } from '../../base/index.ts';
+import { formatByteSize, isExpiringData, isExpiry, limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
@@ -158,8 +158,11 @@ async function create(directory: string, isEtcdKey: boolean, { go }: Page): Prom
   await proceed();
 }
 
-function describeDeletion({ lease }: Version): string {
-  if (isExpiry(lease)) return 'The file has a TTL, which it would lose if you restored it.';
+function describeDeletion(path: string, { lease }: Version): string {
+  if (isExpiringData(path, lease))
+    return 'You can restore it until it would have expired, if the history still has this deletion.';
+  if (isExpiry(lease))
+    return 'The file is a lock or a service instance, so a running program may depend on it.';
   if (lease !== 0) return 'The file is attached to a lease, so a running program may depend on it.';
   return 'You can restore it for as long as the history has this deletion.';
 }
@@ -174,7 +177,7 @@ async function remove(path: string): Promise<void> {
     body: (
       <>
         <Diff path={path} before={version.bytes} after={null} />
-        <p>{describeDeletion(version)}</p>
+        <p>{describeDeletion(path, version)}</p>
       </>
     ),
     action: 'Delete',
@@ -205,8 +208,8 @@ async function removeDirectory(path: string): Promise<void> {
         </ul>
         {leased.count > 0 && (
           <p class="message">
-            Undo will not restore {formatCount(leased.count, 'file')} with a lease or TTL, on which
-            a running program may depend: {leased.paths.map(formatPath).join(', ')}
+            Undo will not restore {formatCount(leased.count, 'file')} with a lease or of a lock, on
+            which a running program may depend: {leased.paths.map(formatPath).join(', ')}
             {leased.count > leased.paths.length && ' and more'}.
           </p>
         )}

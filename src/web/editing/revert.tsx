@@ -18,26 +18,31 @@ import { redoWarning, undoChange } from './undo-change.tsx';
 
 /**
  * Returns a file to its state before a change. That takes one click if it undoes only that change.
- * If it would also undo later changes, delete the file, lose a lease or take back an undo, the user
- * confirms a diff.
+ * If it would also undo later changes, delete the file, lose a lease, take back an undo or overrule
+ * a program on a file that expires, the user confirms a diff.
  */
 export async function revert(
   { kind, path, revision, wasLeased }: HistoryEntry,
   isUndo: boolean,
 ): Promise<void> {
   try {
-    const { checkValues, isRenamedHere } = await loadOperations();
+    const { checkValues, isRenamedHere, readChangeExpiry } = await loadOperations();
     // Reverting only the new name would discard the only copy.
     if (kind !== 'deleted' && (await isRenamedHere(revision)))
       return await undoChange('/', revision);
-    const [{ before }, { version }] = await Promise.all([
+    const [bodies, { version }, past] = await Promise.all([
       readChange({ path, revision }),
       readPath(path),
+      wasLeased ? readChangeExpiry(path, revision) : null,
     ]);
+    const before = past?.hasPassed ? null : bodies.before;
     const state = `its state before ${formatRevision(path, revision)}`;
     const name = formatPath(path);
     const losesExpiry = before !== null && !wasLeased && isExpiry(version.lease);
-    if (isSameBody(before, version.bytes) && !losesExpiry)
+    const lease = past?.expiry ?? (losesExpiry ? 0 : version.lease);
+    if (past?.hasPassed && version.bytes === null)
+      return notify(`${name} would have expired by now, so it cannot be restored.`, 'bad');
+    if (isSameBody(before, version.bytes) && (before === null || lease === version.lease))
       return notify(`${name} already has ${state}.`);
     const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
     const action = isUndo
@@ -60,13 +65,21 @@ export async function revert(
       const write =
         before === null
           ? deleteFile(path, version, change)
-          : writeFile(path, before, losesExpiry ? { ...version, lease: 0 } : version, change);
+          : writeFile(path, before, { ...version, lease }, change);
       if ((await writeOnce(path, before, write)).isRepeat) return `${name} already has ${state}.`;
       if (before === null) return `Deleted ${name}.`;
       return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
     };
-    const losesLease = wasLeased && version.lease === 0;
-    if (isLatest && before !== null && !losesLease && !losesExpiry && !isUndo) {
+    const losesLease = wasLeased && lease === 0;
+    const overrulesProgram = past?.isByOperator === false;
+    if (
+      isLatest &&
+      before !== null &&
+      !losesLease &&
+      !losesExpiry &&
+      !overrulesProgram &&
+      !isUndo
+    ) {
       const notice = await run();
       return notice === null ? undefined : notify(notice);
     }
@@ -80,14 +93,25 @@ export async function revert(
               The file has changed since then. This also undoes the later changes.
             </p>
           )}
-          {before === null && <p>The file did not exist before, so this deletes it.</p>}
+          {before === null && (
+            <p>
+              The file {past === null ? 'did not exist before' : 'would have expired by now'}, so
+              this deletes it.
+            </p>
+          )}
+          {overrulesProgram && before !== null && (
+            <p class="message">
+              A program made this change, perhaps to end a session. The file returns with its
+              expiry.
+            </p>
+          )}
           {losesExpiry && (
             <p class="message">The file had no TTL then, so it will no longer expire.</p>
           )}
           {losesLease && (
             <p class="message">
-              The file had a lease or a TTL. It will now have none, so it will never expire. Do not
-              restore a lock or a service instance.
+              The file had a lease. It will now have none, so it will never expire. Do not restore a
+              lock or a service instance.
             </p>
           )}
           <ChangedSettings path={path} read={() => ({ before: version.bytes, after: before })} />

@@ -44,6 +44,11 @@ function describeRemainder(run: UndoRun): string[] {
   return [
     describeSkips('changedLater', 'changed again later'),
     describeSkips('leased', 'a file with a lease or TTL may be a lock'),
+    describeSkips('program', 'a file with a TTL that a program has written or deleted'),
+    describe(
+      [...plan.listSkipped('expired').map(({ path }) => path), ...run.listPaths('expired')],
+      'would have expired by now',
+    ),
     describeSkips('supervisor', 'a record of "doozer run"'),
     describeSkips('job', 'recorded by a job, which would repeat its work'),
     jobs.length > 0 && `To rewind a job, undo the change from its directory: ${formatPaths(jobs)}.`,

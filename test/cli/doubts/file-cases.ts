@@ -50,8 +50,8 @@ export const fileCases: DoubtCase[] = [
     command: 'cp',
     files: { '/app/port': '80' },
     after: (site) => site.run('put /app/maintenance on --ttl 1h'),
-    line: 'cp -r /app /copy',
-    changes: { '/copy/port': '80', '/copy/maintenance': 'on' },
+    line: 'cp /app/port /app/maintenance',
+    changes: { '/app/maintenance': '80' },
     correct: { line: 'cp /app/port /copy/port', changes: { '/copy/port': '80' } },
   },
   {

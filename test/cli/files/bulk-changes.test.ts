@@ -322,7 +322,7 @@ it.each(['mv /from /to', 'mv --yes /from/ /to'])('moves a directory with "%s"', 
 
 it('copies values with a lease, but no lock or service instance', async () => {
   await fill('/jobs', { '0000000000000001': 'x' });
-  await run('put /jobs/token t --ttl 1h');
+  await client().set('/jobs/token', 't', { lease: await client().grant(300_000) });
   const lock = await client().lock('/jobs/lock');
   expect(await run('cp -r /jobs /jobs2 --allow permanent-copy')).toMatchObject({
     status: 0,

@@ -1,8 +1,9 @@
 // The commands' treatment of files with a TTL.
 import { writeFileSync } from 'node:fs';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { put } from '../../../src/client/connect/index.ts';
+import { Namespace } from '../../../src/client/namespace.ts';
 import { accessFile } from '../../server/api/rpc/support/accounts.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
@@ -144,13 +145,74 @@ describe('a file with a TTL', () => {
     expect([file.text(), file.lease]).toEqual(['mine', expiry]);
   });
 
+  it.each([
+    [undefined, 1, undefined],
+    [[''], 1, undefined],
+    [['soon', '2d'], 0, 2],
+    [['permanent'], 0, Number.NaN],
+  ])(
+    'returns after it has gone during an edit only as the user answers: %j',
+    async (answers, status, days) => {
+      await setExpiring('/edited');
+      const editing = Object.assign(terminal(), {
+        prompt: answers && (async () => answers.shift()),
+      });
+      editing.runEditor = async (_, file) => {
+        writeFileSync(file, 'mine');
+        await client().delete('/edited');
+        return 0;
+      };
+      expect(await run('edit /edited', editing)).toMatchObject({
+        status,
+        errors: expect.stringContaining('/edited has expired or was deleted'),
+      });
+      const file = await client().get('/edited');
+      expect(file ? await readDaysLeft('/edited') : undefined).toBe(days);
+    },
+  );
+
+  it('is not created again by a config apply during which it has gone', async () => {
+    await setExpiring('/raced.json', '{"port": 1}');
+    const { applyConfig } = Namespace.prototype;
+    const spy = vi.spyOn(Namespace.prototype, 'applyConfig').mockImplementationOnce(async function (
+      ...args
+    ) {
+      await client().delete('/raced.json');
+      return applyConfig.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+    const { errors } = await run('config apply /raced.json', '{"port": 2}');
+    expect([errors, await client().get('/raced.json')]).toEqual([
+      expect.stringContaining('has expired'),
+      null,
+    ]);
+  });
+
+  it('gives its expiry to a copy', async () => {
+    const expiry = await setExpiring('/original/a');
+    const { path } = await client().createNumbered('/original/', 'x', { lease: expiry });
+    await setExpiring('/copied/a');
+    expect(await run('cp -rT /original /copied')).toMatchObject({ status: 0 });
+    expect([
+      await readLease('/copied/a'),
+      await readLease(path.replace('original', 'copied')),
+    ]).toEqual([expiry, expiry]);
+  });
+
+  it('returns with its expiry through the undo that rm prints, --last and config rollback', async () => {
+    const expiry = await setExpiring('/shop/key');
+    for (const line of [null, 'undo --last --yes', 'config rollback /shop']) {
+      await client().set('/shop/permanent', 'y');
+      const { errors } = await run(line === null ? 'rm -r /shop' : 'rm /shop/key');
+      const { status } = await run(line ?? `${/run: doozer (.*)/.exec(errors)[1]} --yes`);
+      expect([line, status, await readLease('/shop/key')]).toEqual([line, 0, expiry]);
+    }
+  });
+
   it('becomes permanent through cp or import only if that is allowed', async () => {
     const expiry = await setExpiring('/from/a');
-    const { path } = await client().createNumbered('/queue/', 'x', { ttl: '7d' });
     await client().set('/permanent', 'y');
     for (const [line, target] of [
-      ['cp /from/a /copy', '/copy'],
-      ['cp -r /queue /jobs', path.replace('queue', 'jobs')],
       ['cp /permanent /from/a', '/from/a'],
       ['import /from', '/from/a'],
     ]) {
@@ -163,7 +225,7 @@ describe('a file with a TTL', () => {
     }
   });
 
-  it('is omitted by export, and not restored by undo', async () => {
+  it('is omitted by export, and not restored by undo after a program has deleted it', async () => {
     await setExpiring('/out/a');
     const revision = await client().set('/out/b', 'y');
     const exported = await run('export /out');
@@ -173,7 +235,7 @@ describe('a file with a TTL', () => {
     ]);
     await client().deleteTree('/out');
     const { errors, output } = await run(`undo /out --to ${revision} --yes`);
-    expect(output + errors).toContain('lease or TTL');
+    expect(output + errors).toContain('a program has written or deleted it');
     expect(await read('/out')).toEqual({ b: 'y' });
   });
 
@@ -215,7 +277,7 @@ describe('a file with a TTL', () => {
 describe('an expiry', () => {
   it('is in the history with its time, and is no deletion to undo', async () => {
     const startMs = Date.now() - 1000;
-    await run('put /gone/a x --ttl 1s');
+    await client().set('/gone/a', 'x', { ttl: '1s' });
     await waitUntilGone('/gone/a');
     const { errors, output } = await run('history /gone');
     expect(output).toMatch(/\n\d{4}-.* \d+ +expired +\/gone\/a +the cluster itself\n$/);

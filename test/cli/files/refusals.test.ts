@@ -90,8 +90,8 @@ it('undo repeats only the lifted doubts in its advice', async () => {
   expect([await read('/moved'), await read('/target')]).toEqual([{ a: 'only copy' }, {}]);
 });
 
-it('cp refuses a single file that expires', async () => {
-  await run('put /expiring/x 1 --ttl 600');
+it('cp refuses a single file with a lease', async () => {
+  await client().set('/expiring/x', '1', { lease: await client().grant(300_000) });
   for (const verb of ['cp', 'cp -r'])
     expect(await run(`${verb} /expiring/x /lasting/x`)).toMatchObject(
       refusal('add --allow permanent-copy'),

@@ -18,9 +18,10 @@ let client: Client;
 /** The revision before the mistakes. */
 let revision: number;
 let moveId: string;
+let expiry: number;
 
-async function run(line: string) {
-  const terminal = new FakeTerminal('', { DOOZER_URI: daemon.address });
+async function run(line: string, input = '') {
+  const terminal = new FakeTerminal(input, { DOOZER_URI: daemon.address });
   const status = await doozer(line.split(' '), terminal);
   return { status, output: terminal.output, errors: terminal.errors };
 }
@@ -65,13 +66,16 @@ beforeAll(async () => {
   await write('/jobs', [...records, 'checkpoints/own'], 'old');
   await write('/late', ['job/.layout', 'job/checkpoints/1'], 'old');
   await client.set('/source', 'only copy');
-  await client.set('/ttl/brief', 'x', { ttl: '7d' });
+  for (const name of ['key', 'logout']) await client.set(`/ttl/${name}`, 'x', { ttl: '7d' });
+  expiry = (await client.get('/ttl/key')).lease;
   revision = await client.set('/ttl/permanent', 'y');
 
   await write('/jobs', [...records, 'checkpoints/own', 'gone/step/.once'], 'new');
   await write('/late', ['job/checkpoints/1'], 'in the backup');
   await run('rm -r /jobs/gone');
-  await client.deleteTree('/ttl');
+  await client.delete('/ttl/logout');
+  await client.set('/ttl/newer', 'x', { ttl: '7d' });
+  await run('rm -r /ttl');
   await run('mv /source /target');
   [moveId] = /\d+:[0-9a-f]{8}/.exec((await run('undo /target --json')).output);
   await outrunHistory();
@@ -93,10 +97,43 @@ it('warns if only the backup has the move whose target it undoes', async () => {
   });
 });
 
-it('does not restore a file with a TTL', async () => {
+it('restores the files with a TTL that a command has deleted', async () => {
   const { errors } = await run(`undo /ttl --to ${revision} --yes`);
-  expect(errors).toContain('from the backup: 1 to restore, 0 to revert, 0 to delete, 1 skipped');
-  expect(await read('/ttl')).toEqual({ permanent: 'y' });
+  expect(errors).toContain('from the backup: 3 to restore, 0 to revert, 0 to delete, 1 skipped');
+  expect(await read('/ttl')).toEqual({ key: 'x', newer: 'x', permanent: 'y' });
+  expect((await client.get('/ttl/key')).lease).toBe(expiry);
+});
+
+it('puts a file back with its expiry, or from another cluster with its date', async () => {
+  const file = JSON.parse((await run(`backup get --json --at ${revision} ${url} /ttl/key`)).output);
+  const dayMs = 86_400_000;
+  expect(Math.round((Date.parse(file.expiresAt) - Date.now()) / dayMs)).toBe(7);
+  const inDays = (count: number) => new Date(Date.now() + count * dayMs).toISOString();
+  const changes = {
+    own: {},
+    'own-passed': { lease: 1e15 },
+    other: { clusterId: 'other', expiresAt: inDays(2) },
+    'other-passed': { clusterId: 'other', expiresAt: inDays(-1) },
+    restored: { epoch: file.epoch + 1, expiresAt: inDays(2) },
+    'set-aside': { epoch: undefined, expiresAt: undefined },
+    undated: { clusterId: undefined, expiresAt: undefined },
+  };
+  const lines = Object.entries(changes).map(([name, change]) =>
+    JSON.stringify({ ...file, path: `/put/${name}`, ...change }),
+  );
+  const { errors, output, status } = await run('backup put', lines.join('\n'));
+  expect([status, output.match(/^\w+/gm).join(' ')]).toEqual([
+    0,
+    'put expired put expired put put left',
+  ]);
+  expect(errors).toContain('left 1 file with a TTL');
+  const files = await client.walk('/put/*').toArray();
+  expect(files.map(({ lease, leftMs }) => lease === expiry || Math.round(leftMs / dayMs))).toEqual([
+    2,
+    true,
+    2,
+    true,
+  ]);
 });
 
 it('rewinds no job, and restores its deleted records as it left them', async () => {

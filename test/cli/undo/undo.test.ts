@@ -353,10 +353,12 @@ describe('mistakes', () => {
   it('fails if a new file with a lease has the path of a deleted one', async () => {
     const undo = await start({ a: 'permanent' });
     await run(`rm ${dir}/a`);
-    await run(`put --ttl 1h ${dir}/a lock`);
+    await run(`put --if-absent --ttl 1h ${dir}/a lock`);
     const { output, status } = await run(`${undo} --yes`);
     expect([status, await read(dir)]).toEqual([1, { a: 'lock' }]);
-    expect(output).toBe(`skip ${dir}/a: it has or had a lease or TTL\n`);
+    expect(output).toBe(
+      `skip ${dir}/a: it has or had a TTL, and a program has written or deleted it\n`,
+    );
   });
 
   it("leaves the supervisor's records alone, and warns about a counter", async () => {

@@ -1,10 +1,10 @@
 // The older part of the history, which omits routine events.
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { createPrng, limits } from '../../../src/base/index.ts';
+import { createPrng, limits, unstatedPurpose } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
 import { BusyVersions } from '../../../src/core/watch/busy-versions.ts';
-import { History } from '../../../src/core/watch/index.ts';
+import { History, toPastEvent } from '../../../src/core/watch/index.ts';
 import { SparseEvents } from '../../../src/core/watch/sparse-events.ts';
 import { scale } from '../../support/scale.ts';
 import { put, txn } from '../tree/etcd/support.ts';
@@ -28,6 +28,37 @@ test('files that expire leave the history of other files alone, also across a re
     if (i === 150) site.restart();
   }
   expect([site.driver.state.files.size, site.history.findEvent(1)?.path]).toEqual([2, '/config']);
+});
+
+test("an operator's deletion of a file that expires outlasts the keys of programs, also across a restart", () => {
+  const site = new Site();
+  const label = (action) => ({
+    tag: '1:0000000a',
+    purpose: { ...unstatedPurpose, client: 'command', action },
+  });
+  site.apply(set('/key', 1, { ttlMs: 1000 }), /./);
+  const revision = site.apply(del('/key'), /^$/, label('rm'));
+  for (let i = 0; i < 300; i++) {
+    site.apply(set(`/seen/${i}`, 1, { ttlMs: 1000 }), /./, i % 2 ? 7 : label('put --if-absent'));
+    if (i === 150) site.restart();
+  }
+  expect(site.history.sparse.endIndex - site.history.sparse.firstIndex).toBe(1);
+  expect(site.history.findEvent(revision).previousFile.lease).toBeGreaterThan(1e15);
+});
+
+test('an expiry within the entry of a command is not part of its change', () => {
+  const site = new Site();
+  site.apply(set('/key', 1, { ttlMs: 1000 }), /./);
+  site.driver.state = { ...site.driver.state, clusterTime: 1e6 };
+  const label = { tag: '1:0000000a', purpose: { ...unstatedPurpose, client: 'command' } };
+  const revision = site.apply(set('/key'), /^$/, label) - 1;
+  const { history } = site;
+  const event = toPastEvent(history.findEvent(revision), history.sourceAt(revision));
+  expect([event.kind, event.source, history.isRoutineAt(revision)]).toEqual([
+    'delete',
+    undefined,
+    true,
+  ]);
 });
 
 test('the history omits only routine events, says where, and stays within its space', () => {

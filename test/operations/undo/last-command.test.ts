@@ -53,9 +53,10 @@ it('chooses a command again if its undo failed or covered only a part', async ()
   expect(await site.read()).toEqual({ a: '1', b: '1', kept: '1' });
 });
 
-it('has a doubt if a later command wrote only a file with a TTL', async () => {
+it('has a doubt if a later command wrote only a file with a lease', async () => {
   const wanted = await site.change({ a: 'wanted' });
-  const brief = await site.change((client) => client.set(site.path('brief'), 'x', { ttl: '1h' }));
+  const lease = await site.user.grant(300_000);
+  const brief = await site.change((client) => client.set(site.path('brief'), 'x', { lease }));
   expect(await choose()).toMatchObject({
     last: { id: wanted },
     doubt: { kind: 'notUndoable', change: { id: brief, logged: null } },

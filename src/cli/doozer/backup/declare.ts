@@ -55,17 +55,19 @@ With --json, each epoch is {"cluster", "clusterId", "epoch", "state", "from", "t
     .summary('print files from a backup')
     .description(`Prints a file from the backup, or the paths that match a glob, without restoring a cluster. Exit status 1 if no file matched.
 
-With --json, each file is {"path", "revision", "created", "lease", "body"}, with "bodyBase64" if it is not UTF-8.`)
+With --json, each file is {"path", "revision", "created", "lease", "body"}, with "bodyBase64" if it is not UTF-8.
+A file with a TTL also has "expiresAt", "clusterId" and "epoch".`)
     .addOption(atOption)
     .addOption(clusterOption)
     .addOption(backupKeyOption)
-    .action(act(async () => (await import('./files.ts')).get));
+    .action(act(async () => (await import('./get.ts')).get));
 
   backup
     .command('put')
     .summary('write missing files back to the cluster')
     .description(`Reads the output of "backup get --json" and writes the missing files to the cluster at --address. It skips files that
-exist ("kept"), and files in /ctl or with a lease, such as locks ("left").
+exist ("kept"), and files in /ctl or with a lease, such as locks ("left"). A file with a TTL keeps its expiry, and is
+skipped if that has passed ("expired").
 
 With --json, each file is {"path", "outcome", "revision"}.`)
     .addOption(messageOption)
@@ -75,7 +77,7 @@ With --json, each file is {"path", "outcome", "revision"}.`)
         "doozer backup get --json --at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put",
       ]),
     )
-    .action(act(async () => (await import('./files.ts')).put, traits));
+    .action(act(async () => (await import('./put.ts')).put, traits));
 
   backup
     .command('encrypt <store>')

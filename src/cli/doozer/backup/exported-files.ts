@@ -8,6 +8,10 @@ export type ExportedFile = {
   readonly path: string;
   readonly body: Uint8Array;
   readonly lease: number;
+  /** These say which clock an expiry is on, and its date. Each is `null` if the line lacks it. */
+  readonly clusterId: string | null;
+  readonly epoch: number | null;
+  readonly expiresAtMs: number | null;
 };
 
 const source = 'standard input';
@@ -35,11 +39,16 @@ function parseExportedFile(line: string): ExportedFile {
     if (node?.type === type) return node.text;
     throw new InputError(0, `"${name}" is ${node === undefined ? 'missing' : `not a ${type}`}`);
   };
-  const isBinary =
-    findProperty(root, 'body')?.type !== 'string' && findProperty(root, 'bodyBase64') !== undefined;
+  const has = (name: string): boolean => findProperty(root, name) !== undefined;
+  const expiresAtMs = has('expiresAt') ? Date.parse(read('expiresAt', 'string')) : null;
+  if (Number.isNaN(expiresAtMs)) throw new InputError(0, '"expiresAt" is not a time');
+  const isBinary = findProperty(root, 'body')?.type !== 'string' && has('bodyBase64');
   return {
     path: read('path', 'string'),
     lease: Number(read('lease', 'number')),
+    clusterId: has('clusterId') ? read('clusterId', 'string') : null,
+    epoch: has('epoch') ? Number(read('epoch', 'number')) : null,
+    expiresAtMs,
     body: isBinary
       ? decodeBase64(read('bodyBase64', 'string'), 0)
       : encodeText(read('body', 'string'), 0),

@@ -1,12 +1,18 @@
 // `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
 import { DocumentError } from '../../../core/documents/index.ts';
-import { describeGaps, formatPaths, skipReasons } from '../../../core/undo/index.ts';
+import {
+  describeGaps,
+  formatPaths,
+  isOperatorWriteOfExpiringFile,
+  skipReasons,
+} from '../../../core/undo/index.ts';
 import { directoryPrefix } from '../../../operations/files/listing.ts';
 import { readHistory } from '../../../operations/history/retained-history.ts';
 import { createJobWriteTest, isLockFile } from '../../../operations/undo/job-records.ts';
 import { FilePlan } from '../../../operations/undo/plan.ts';
 import type { Selection } from '../../../operations/undo/selection.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
+import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
 import { rejectMassDeletion } from '../undo/checks.ts';
@@ -63,10 +69,11 @@ export async function rollBack(
   });
 }
 
-/** Only the records of jobs and the files of locks may stay, because they are not settings. @throws CliError */
+/** Only expired files may stay, and those of jobs and locks, which are not settings. @throws CliError */
 function rejectSkippedSettings({ skipped }: FilePlan): void {
   for (const { file, reason } of skipped) {
-    if (reason === 'job' || (reason === 'leased' && isLockFile(file))) continue;
+    const isLock = (reason === 'leased' || reason === 'program') && isLockFile(file);
+    if (reason === 'job' || reason === 'expired' || isLock) continue;
     throw new CliError(
       `Error: cannot roll back ${file.path}: it ${skipReasons[reason]}; nothing was written`,
     );
@@ -79,7 +86,14 @@ function reportSkipped(
   revision: number,
   plan: FilePlan,
 ): void {
-  const paths = plan.skipped.map(({ file }) => file.path);
+  const expired = plan.listSkipped('expired').map(({ path }) => path);
+  if (expired.length > 0)
+    context.printNotice(
+      `doozer: skipping the files that would have expired by now: ${formatPaths(expired)}`,
+    );
+  const paths = plan.skipped
+    .filter(({ reason }) => reason !== 'expired')
+    .map(({ file }) => file.path);
   if (paths.length > 0)
     context.printNotice(`doozer: skipping the files of jobs and locks: ${formatPaths(paths)}`);
   const jobs = plan.listKeptJobs();
@@ -104,7 +118,8 @@ async function findLastChange(
   const isJobWrite = createJobWriteTest(client, selection);
   for await (const record of history.changes) {
     const { isLeased, path: own, previous, revision, source } = record;
-    if (isLeased || previous?.isLeased || !`${own}/`.startsWith(directoryPrefix(path))) continue;
+    if ((isLeased || previous?.isLeased) && !isOperatorWriteOfExpiringFile(record)) continue;
+    if (!`${own}/`.startsWith(directoryPrefix(path))) continue;
     if (await isJobWrite(record)) continue;
     const first = source?.firstRevision ?? revision;
     const id = typeof source?.tag === 'string' ? source.tag : first;
@@ -149,7 +164,15 @@ async function planDocument(
       ...requireValid(path, stored),
       warnings: [],
     }));
-  const past = changes.find((change) => change.path === path)?.past ?? fail('did not exist');
+  const file = changes.find((change) => change.path === path);
+  const past =
+    file?.past ?? fail(file?.hasPastExpired ? 'had an expiry that has passed' : 'did not exist');
+  // The write of a document keeps the expiry that it has now.
+  if (past.expiry && past.expiry !== file?.current?.expiry)
+    throw new CliError(
+      `Error: ${path} had another expiry at revision ${revision}, so nothing was written; to restore both, run: ${formatDoozerCommand(context, 'undo', path, '--to', `doozer:${revision}`)}`,
+      status.not,
+    );
   const body = await bodies.read(past.body);
   const document = await parseBody(format, body);
   if (document instanceof DocumentError) fail(`was invalid (${document.message})`);
@@ -170,6 +193,7 @@ async function planDirectory(
       body: past && (await plan.bodies.read(past.body)),
       existingRevision: current?.revision ?? 0,
       previousBody,
+      lease: past?.expiry ?? 0,
     });
   }
   return toConfigChange(context, directory, changes);

@@ -1,4 +1,5 @@
 // Reads a document from the cluster, and writes its next version with a guard on the revision.
+import { getErrorCode, isExpiry } from '../../../base/index.ts';
 import type { FileContent } from '../../../client/index.ts';
 import {
   DocumentError,
@@ -113,7 +114,20 @@ export async function planDocumentUpdate(
       : async (offer) => {
           const client = await context.connect();
           const options = { ...offer, ifRevision: revision };
-          return (await client.applyConfig(path, body, options)).revision;
+          try {
+            return (await client.applyConfig(path, body, options)).revision;
+          } catch (error) {
+            const isRefused = ['ERR_REV_MISMATCH', 'ERR_NO_LEASE'].includes(
+              getErrorCode(error) ?? '',
+            );
+            if (!isRefused || !isExpiry(stored?.lease ?? 0) || (await client.stat(path)))
+              throw error;
+            // Another attempt would create the document again, as a permanent one.
+            throw new CliError(
+              `Error: ${path} has expired or was deleted during the change, so nothing was written`,
+              status.mismatch,
+            );
+          }
         },
   };
 }

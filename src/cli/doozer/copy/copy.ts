@@ -68,10 +68,17 @@ async function transfer(
     : given;
   const request = { source, target, isDirectory, isMove, ifAbsent: options.ifAbsent === true };
   const plan = await withProgress(context.terminal, (show) => planTransfer(client, request, show));
-  const { existingRevisionByPath, leasedPaths, leasedTargetPaths, sourcePaths, targetPaths } = plan;
-  if (!isMove && leasedPaths.length > 0 && !context.lifts('permanent-copy'))
+  const {
+    existingRevisionByPath,
+    leasedPaths,
+    leasedTargetPaths,
+    ownedPaths,
+    sourcePaths,
+    targetPaths,
+  } = plan;
+  if (!isMove && ownedPaths.length > 0 && !context.lifts('permanent-copy'))
     throw new CliError(
-      `Error: a copy has no lease or TTL, so those of ${formatNames(leasedPaths)} would never expire; nothing was changed. To copy anyway, add ${context.optionFor('permanent-copy')}`,
+      `Error: a copy has no lease, so those of ${formatNames(ownedPaths)} would never expire; nothing was changed. To copy anyway, add ${context.optionFor('permanent-copy')}`,
     );
   if (!isMove) checkStaysTemporary(context, leasedTargetPaths);
   await guard?.confirm(
@@ -106,7 +113,7 @@ async function transfer(
     );
   if (leased > 0) {
     printNotice(
-      `doozer: warning: copied ${formatFileCount(leased)} with a lease or TTL; a copy has none, and will not expire`,
+      `doozer: warning: copied ${formatFileCount(leased)} with a lease; a copy has none, and will not expire`,
     );
   }
   await context.print('', { source, target, files: count, atomic: isAtomic });

@@ -8,8 +8,9 @@ export function addCpCommand(program: Command, act: Act): void {
   program
     .command('cp <source> <target>')
     .summary('copy a file or directory')
-    .description(`Copies <source>, as of one revision, to <target>. A copy has no lease and never expires, so a file with a lease or a TTL
-needs --allow permanent-copy, as does overwriting one. --recursive omits locks and service instances.
+    .description(`Copies <source>, as of one revision, to <target>. The copy of a file with a TTL expires with it. A copy has no lease, so a
+file with one needs --allow permanent-copy, as does overwriting a file that has a lease or a TTL with a permanent one.
+--recursive omits locks and service instances.
 ${targetHelp}
 
 Up to ${limits.transactionOperationsMax} files with 1 MiB in total are copied atomically. More are copied in several steps, after a warning.

@@ -12,6 +12,7 @@ an existing one keeps its lease or expiry. If the value did not end with a newli
 
 Nothing is written, and the exit status is 1, if another client writes or deletes the file meanwhile, or if a running
 program rejects it as its configuration. After any failure, your text remains in a local file, which the error names.
+If the file expires meanwhile, the command asks whether to create it again, and with which TTL.
 
 Prints the new revision, and on standard error the changed settings of a configuration document.
 With --json: {"path": PATH, "revision": REV}.`)

@@ -6,12 +6,14 @@ import {
   decodeExactUtf8,
   formatShellCommand,
   getErrorCode,
+  isExpiry,
 } from '../../../base/index.ts';
 import { readEnvVariable } from '../../../client/discovery/index.ts';
 import type { FileContent } from '../../../client/index.ts';
 import { compareDocuments, formatDifferences } from '../../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../../io/directories/index.ts';
+import { parseTtl } from '../../kit/arguments/durations.ts';
 import { parseFileArgument } from '../../kit/arguments/path-argument.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import { checkWithPrograms } from '../files/check-programs.ts';
@@ -100,18 +102,61 @@ async function save(
   await checkWithPrograms(context, [{ path }], () => body, {
     remedy: `run: ${putCommand} ${keptTerms} --force`,
   });
-  const revision = await client.set(path, body, terms).catch((error: unknown) => {
-    const kept = `your text is in ${draftPath}; to write it anyway, run: ${putCommand}${keptLease}`;
+  const fail = (error: unknown, options: string): never => {
+    const kept = `your text is in ${draftPath}; to write it anyway, run: ${putCommand}${options}`;
     if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') {
       const line = `Error: another client changed ${path} while you were editing it, so nothing was written; ${kept}`;
       throw new CliError(line, status.mismatch);
     }
     printNotice(`doozer: ${kept}`);
     throw error;
+  };
+  const revision = await client.set(path, body, terms).catch(async (error: unknown) => {
+    const isRefused = ['ERR_REV_MISMATCH', 'ERR_NO_LEASE'].includes(getErrorCode(error) ?? '');
+    if (!isRefused || !isExpiry(original?.lease ?? 0)) return fail(error, keptLease);
+    const current = await client.stat(path).catch((failure: unknown) => fail(failure, keptLease));
+    if (current !== null)
+      return fail(
+        error,
+        current.kind === 'file' && current.lease ? ` --lease ${current.lease}` : '',
+      );
+    const gone = `${path} has expired or was deleted while you were editing it`;
+    const life = await askForLife(context, gone);
+    if (life === null)
+      throw new CliError(
+        `Error: ${gone}, so nothing was written; your text is in ${draftPath}; to create it again, choose a TTL and run: ${putCommand} --if-absent --ttl DURATION`,
+        status.mismatch,
+      );
+    const ttlOption = life.ttlMs === undefined ? '' : ` --ttl ${life.ttlMs}ms`;
+    return client
+      .set(path, body, { ifAbsent: true, ...life })
+      .catch((failure: unknown) => fail(failure, ttlOption));
   });
   const differences = await compareDocuments(path, original?.body ?? null, body);
   for (const line of formatDifferences(differences ?? [])) printNotice(line);
   await print(`${revision}\n`, { path, revision });
+}
+
+/** Returns `null` if the user cancels, or there is no terminal. */
+async function askForLife(
+  { printNotice, terminal: { prompt } }: CommandContext,
+  reason: string,
+): Promise<{ readonly ttlMs?: number } | null> {
+  if (prompt === undefined) return null;
+  printNotice(`doozer: ${reason}`);
+  for (;;) {
+    const answer = (
+      await prompt('To create it again, enter a TTL such as 1h, or "permanent". [cancel] ')
+    ).trim();
+    if (/^(|n|no|cancel)$/i.test(answer)) return null;
+    if (answer === 'permanent') return {};
+    try {
+      return { ttlMs: parseTtl(answer, 'the TTL') };
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      printNotice(error.message);
+    }
+  }
 }
 
 async function createDraftDirectory(): Promise<string> {

@@ -37,7 +37,7 @@ export async function withUndo<T>(
   const client = await context.connect();
   const revision = await client.revision();
   const id = must(client.admin.getChangeId(), 'a connected command has a change id');
-  // An undo would not move back the files with a lease.
+  // An undo would not move back the files with a lease, nor those with a TTL that programs write meanwhile.
   const words = moved?.hasLeases
     ? listWordsOfMove(moved)
     : ['undo', ...addScopes(context, change), '--change', id];

@@ -20,7 +20,8 @@ files that were changed again later, unless those changes have been undone. --la
 and address; repeat it to step further back. After a web edit or a forced undo, it shows the candidates instead.
 
 The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
-"doozer run", and files with a lease, such as locks. It rewinds a job only if <path> is the job's, or one below. It prints
+"doozer run", and files with a lease, such as locks. Of the changes to files with a TTL, it undoes only those of commands
+and the web view, and keeps each expiry. It rewinds a job only if <path> is the job's, or one below. It prints
 the commands that finish an interrupted undo and that reverse it. Exit status 1: the plan was refused, it skipped a file
 that it should have restored, or Kubernetes deleted restored objects again.
 

@@ -1,11 +1,24 @@
 // Plans an undo by comparing a state from the backup with the cluster.
-import { ClusterError, type Lineage, must, sameLineage } from '../../../base/index.ts';
+import {
+  ClusterError,
+  isExpiringData,
+  type Lineage,
+  must,
+  sameLineage,
+} from '../../../base/index.ts';
 import type { WalkedFile } from '../../../client/index.ts';
-import { comparePaths, type Glob, type Path } from '../../../core/paths/index.ts';
+import { comparePaths, etcdDirectory, type Glob, type Path } from '../../../core/paths/index.ts';
+import type { WriteRecord } from '../../../core/undo/index.ts';
 import { walkResuming } from '../../../operations/files/listing.ts';
 import { readPreviousBody } from '../../../operations/undo/from-history.ts';
 import { JobRecords } from '../../../operations/undo/job-records.ts';
-import type { FilePlan, PlannedChange } from '../../../operations/undo/plan.ts';
+import { OperatorWrites } from '../../../operations/undo/operator-writes.ts';
+import {
+  checkFileCount,
+  type FilePlan,
+  type PlannedChange,
+  toPastVersion,
+} from '../../../operations/undo/plan.ts';
 import type { Selection } from '../../../operations/undo/selection.ts';
 import type { RestoredState, StoredFile } from '../../../server/backup/index.ts';
 import { withProgress } from '../../kit/output/progress.ts';
@@ -62,7 +75,8 @@ export async function planFromBackup(
 ): Promise<void> {
   const { selectors } = selection;
   const jobRecords = new JobRecords(plan, selection);
-  const recordByPath = new Map<string, PlannedChange>();
+  const operatorWrites = new OperatorWrites(plan);
+  const fileByPath = new Map<string, PlannedChange>();
   const { walkRestoredFiles } = await import('../../../server/backup/index.ts');
   const client = await context.connect();
   const pairFiles = (glob: Glob): AsyncGenerator<FilePair> =>
@@ -82,22 +96,23 @@ export async function planFromBackup(
           selectors.find(({ matches }) => matches(path)) !== selector
         )
           continue;
-        const past =
-          stored &&
-          (await plan.storeVersion(
-            { created: stored.created, isLeased: stored.lease !== 0 },
-            stored.body,
-          ));
-        const file = { path, past, current: await plan.storeCurrent(current) };
-        if (jobRecords.mayProtect(path)) recordByPath.set(path, file);
-        else plan.add(file, false);
+        const past = stored && (await plan.storeVersion(toPastVersion(stored), stored.body));
+        fileByPath.set(path, { path, past, current: await plan.storeCurrent(current) });
+        checkFileCount(fileByPath.size);
       }
     }
-    // Only a deleted record justifies reading the backup a second time.
-    if (recordByPath.values().some(({ current }) => current === null))
-      await followJobRecords(context, backup, restored.state.revision, selection, jobRecords);
-    for (const path of new Set([...recordByPath.keys(), ...jobRecords.listFollowedPaths()])) {
-      const file = recordByPath.get(path) ?? { path, past: null, current: null };
+    const followers = { jobRecords, operatorWrites, plan };
+    const { revision } = restored.state;
+    await followLaterWrites(
+      context,
+      { backup, revision, selection },
+      [...fileByPath.values()],
+      followers,
+    );
+    const followed = [...jobRecords.listFollowedPaths(), ...operatorWrites.listPaths()];
+    for (const path of new Set([...fileByPath.keys(), ...followed])) {
+      const found = fileByPath.get(path) ?? { path, past: null, current: null };
+      const file = await operatorWrites.mark(client, found);
       plan.add((await jobRecords.protect(client, file)) ?? file, false);
     }
     for (const { etcdTwins } of plan.unchangedArguments) {
@@ -113,35 +128,70 @@ export async function planFromBackup(
   });
 }
 
-/** Finds the last values of the deleted records, which a state does not have. */
-async function followJobRecords(
+type LaterWrites = {
+  readonly backup: FoundBackup;
+  readonly revision: number;
+  readonly selection: Selection;
+};
+
+type Followers = {
+  readonly jobRecords: JobRecords;
+  readonly operatorWrites: OperatorWrites;
+  readonly plan: FilePlan;
+};
+
+/**
+ * Finds what a state does not have: the last values of deleted records, and who has deleted the files that
+ * expire. `files` are those that differ.
+ */
+async function followLaterWrites(
   context: UndoContext,
-  backup: FoundBackup,
-  revision: number,
-  selection: Selection,
-  jobRecords: JobRecords,
+  { backup, revision, selection }: LaterWrites,
+  files: readonly PlannedChange[],
+  { jobRecords, operatorWrites, plan }: Followers,
 ): Promise<void> {
-  const matches = (path: string): boolean => selection.matches(path) && jobRecords.mayProtect(path);
-  try {
-    await readWritesSince(
-      context,
-      backup,
-      revision,
-      { ...selection, matches },
-      {
-        add: (record, readPrevious) => jobRecords.follow(record, readPrevious),
-        addHistory: async ({ changes }) => {
-          for await (const change of changes)
-            if (matches(change.path))
-              await jobRecords.follow(change, () => readPreviousBody(change));
-        },
-      },
+  const deleted = files.filter(({ current }) => current === null);
+  const hasExpiring = files.some(
+    ({ current, past, path }) =>
+      isExpiringData(path, past?.expiry) || isExpiringData(path, current?.expiry),
+  );
+  // A deletion may also have taken keys that are newer than the state.
+  const mayLackKeys = deleted.length > 0 || files.length === 0;
+  const isEtcdOnly = selection.enclosingGlob.startsWith(`${etcdDirectory}/`);
+  // Nothing else justifies reading the backup a second time.
+  if (isEtcdOnly || !(hasExpiring || mayLackKeys)) return;
+  const follow = async (
+    record: WriteRecord,
+    readPrevious: () => Promise<Uint8Array>,
+  ): Promise<void> => {
+    const { previous } = record;
+    await jobRecords.follow(record, readPrevious);
+    await operatorWrites.follow(
+      record,
+      async () => previous && plan.storeVersion(previous, await readPrevious()),
     );
+  };
+  try {
+    await readWritesSince(context, backup, revision, selection, {
+      add: follow,
+      addHistory: async ({ changes, passedExpiry }) => {
+        plan.passedExpiry = passedExpiry;
+        for await (const change of changes)
+          if (selection.matches(change.path)) await follow(change, () => readPreviousBody(change));
+      },
+    });
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    context.printNotice(
-      `doozer: warning: the deleted records of jobs return as they were in that state, so the jobs repeat their later work; the backup lacks the later writes: ${error.message}`,
-    );
+    const warn = (effect: string): void =>
+      context.printNotice(
+        `doozer: warning: ${effect}; the backup lacks the later writes: ${error.message}`,
+      );
+    if (deleted.some(({ path }) => jobRecords.mayProtect(path)))
+      warn(
+        'the deleted records of jobs return as they were in that state, so the jobs repeat their later work',
+      );
+    operatorWrites.abandon();
+    if (hasExpiring) warn('files with a TTL stay as they are');
   }
 }
 

@@ -122,7 +122,7 @@ function describeDoubt(doubt: LastCommandDoubt): string {
       return `your later change ${doubt.write.changeId} cannot be undone from the history: ${describeMissingWrite(doubt.write)}`;
     case 'notUndoable': {
       const reason = doubt.change.logged
-        ? 'its files were changed again'
+        ? 'its files were changed again, or have expired'
         : 'it failed, or changed only files with a lease, /ctl or the records of "doozer run"';
       return `a later command, ${describe(doubt.change)}, cannot be undone: ${reason}`;
     }

@@ -18,6 +18,10 @@ const actions = ['restore', 'revert', 'delete'] as const;
 
 const shortenedSkips = [
   ['leased', 'with a lease or TTL'],
+  ['program', 'with a TTL, of programs'],
+  ['expired', 'that would have expired'],
+  ['unknownWriter', 'with a TTL'],
+  ['oldNode', 'with a lease or TTL'],
   ['supervisor', 'of "doozer run"'],
   ['job', 'records of jobs'],
   ['createdLater', 'that did not exist yet'],

@@ -9,19 +9,22 @@ import type { UndoCommands } from './commands.ts';
 const listPaths = (files: readonly { readonly path: string }[]): string[] =>
   files.map(({ path }) => path);
 
-/** Returns the exit status. `conflicts` are the files that could not be written. */
+/** The planned files that could not be written, or that expired before they returned. */
+export type UnwrittenPaths = Record<'conflicts' | 'expired', string[]>;
+
+/** Returns the exit status. */
 export function reportOutcome(
   { printNotice }: CommandContext,
   commands: UndoCommands,
   plan: FilePlan,
-  conflicts: readonly string[],
+  { conflicts = [], expired = [] }: Partial<UnwrittenPaths> = {},
 ): number {
-  const changedCount = plan.changes.length - conflicts.length;
-  const left = [...conflicts, ...listLeftPaths(plan)];
-  // An undo never covers locks and the records of `doozer run` and of jobs, which change on every ordinary day.
-  const exemptReasons = ['leased', 'supervisor', 'job'] as const;
+  const changedCount = plan.changes.length - conflicts.length - expired.length;
+  const left = [...conflicts, ...expired, ...listLeftPaths(plan)];
+  // An undo never covers locks, the keys of programs and the records of `doozer run` and of jobs, which change on every ordinary day.
+  const exemptReasons = ['leased', 'program', 'expired', 'supervisor', 'job'] as const;
   const exemptCount = exemptReasons.flatMap((reason) => plan.listSkipped(reason)).length;
-  const isComplete = left.length === exemptCount;
+  const isComplete = left.length === exemptCount + expired.length;
   const changed = `undone: ${formatFileCount(changedCount)} changed`;
   const [some, none] = isComplete
     ? [changed, 'nothing to undo']
@@ -40,6 +43,9 @@ const listLeftPaths = ({ skipped }: FilePlan): string[] =>
 export const adviseOnJobs = (commands: UndoCommands, jobs: readonly string[]): string =>
   `the jobs keep what they have recorded since; to rewind them too, which can repeat their work, run: ${commands.formatForJobs(jobs)}`;
 
+export const oldNodeAdvice =
+  'a node of 0.11.0 does not report expiries, so files with a TTL stay as they are; upgrade the nodes and repeat the undo, or use "doozer backup put"';
+
 function listAdvice(
   commands: UndoCommands,
   plan: FilePlan,
@@ -50,7 +56,12 @@ function listAdvice(
   const jobs = plan.listKeptJobs();
   return [
     plan.listSkipped('leased').length > 0 &&
-      'an undo never restores or deletes a file with a lease or TTL, because it may be a lock',
+      'an undo never restores or deletes a lock, a service instance or a file with a lease',
+    plan.listSkipped('program').length > 0 &&
+      'an undo leaves a file with a TTL as a program has left it',
+    plan.listSkipped('unknownWriter').length > 0 &&
+      '"doozer backup put" restores missing files with a TTL, including those that a program has deleted',
+    plan.listSkipped('oldNode').length > 0 && oldNodeAdvice,
     plan.listSkipped('historyGap').length > 0 &&
       'only a backup has the earlier values of counters; name one with --backup',
     plan.listSkipped('busyFile').length > 0 &&
@@ -78,6 +89,8 @@ export function checkEmptyPlan(commands: UndoCommands, plan: FilePlan): void {
   if (plan.listSkipped('historyGap').length > 0) fail('the history no longer has these counters');
   if (plan.listSkipped('busyFile').length > 0)
     fail('the history has dropped versions of these files');
+  if (plan.listSkipped('oldNode').length + plan.listSkipped('unknownWriter').length > 0)
+    fail('these files have or had a lease or TTL');
   if (plan.unchangedCount > 0) return;
   if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
   if (plan.options.isOneChange && plan.skipped.length > 0) fail('all of its files were skipped');
@@ -85,7 +98,9 @@ export function checkEmptyPlan(commands: UndoCommands, plan: FilePlan): void {
 
 /** @throws CliError if a permanent file could not return. */
 export function checkNoneBlockedByLease(plan: FilePlan): void {
-  const blocked = plan.listSkipped('leased').filter(({ past }) => past?.isLeased === false);
+  const blocked = [...plan.listSkipped('leased'), ...plan.listSkipped('program')].filter(
+    ({ past }) => past?.isLeased === false,
+  );
   if (blocked.length === 0) return;
   throw new CliError(
     `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease or TTL; unless that is a lock in use, delete it and undo with --allow later-writes`,

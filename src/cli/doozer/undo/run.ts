@@ -21,7 +21,13 @@ import { findLastCommand } from './last-command.ts';
 import { listChanges } from './list.ts';
 import type { UndoContext } from './options.ts';
 import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
-import { checkEmptyPlan, checkNoneBlockedByLease, reportOutcome } from './remainder.ts';
+import {
+  checkEmptyPlan,
+  checkNoneBlockedByLease,
+  oldNodeAdvice,
+  reportOutcome,
+  type UnwrittenPaths,
+} from './remainder.ts';
 import { parseChange, parseUndoRequest, rejectChangeId, type UndoRequest } from './request.ts';
 import { parseSelection } from './selection.ts';
 import { fillPlan, type PlanOrigin } from './sources.ts';
@@ -52,6 +58,9 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
     if (plan.gapsEndRevision > 0)
       printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
+    // The gaps of such a node hide the files, so the plan cannot name them.
+    if (plan.gapsEndRevision > 0 && plan.passedExpiry === 0)
+      printNotice(`doozer: warning: ${oldNodeAdvice}`);
     adviseOnLaterFiles(context, request, source, plan);
     const commands = new UndoCommands(context, request, revision);
     if (plan.changes.length > 0) await checkPlan(context, request, plan, commands);
@@ -76,13 +85,13 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
         await beginUndo(context, request, revision, plan);
         await applyRewrites(context, commands, plan);
       }
-      return reportOutcome(context, commands, plan, []);
+      return reportOutcome(context, commands, plan);
     }
     await confirm(context, plan);
     await beginUndo(context, request, revision, plan);
-    const conflicts = await applyPlan(context, commands, plan);
+    const unwritten = await applyPlan(context, commands, plan);
     await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
-    const exitStatus = reportOutcome(context, commands, plan, conflicts);
+    const exitStatus = reportOutcome(context, commands, plan, unwritten);
     await verifyKubernetesObjects(context, plan, revision);
     checkNoneBlockedByLease(plan);
     return exitStatus;
@@ -164,18 +173,17 @@ export async function beginUndo(
   beginChange(client, { ...purpose, action: undoActions[action], undoes });
 }
 
-/** Returns the paths that could not be written. */
 async function applyPlan(
   context: CommandContext,
   commands: UndoCommands,
   plan: FilePlan,
-): Promise<string[]> {
+): Promise<UnwrittenPaths> {
   const { isJson, printNotice, terminal } = context;
   const client = await context.connect();
   const id = must(client.admin.getChangeId(), 'a connected command has a change id');
   const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
   printNotice(`doozer: to undo this, run: ${commands.formatReversal(paths, id)}`);
-  const conflicts: string[] = [];
+  const { conflicts, expired }: UnwrittenPaths = { conflicts: [], expired: [] };
   await runSteps(context, plan.readSteps(), {
     name: 'the undo',
     resumeAdvice: `run: ${commands.formatRepeated()}`,
@@ -184,8 +192,12 @@ async function applyPlan(
       conflicts.push(path);
       return terminal.write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson));
     },
+    onExpired: (path) => {
+      expired.push(path);
+      return terminal.write(formatSkipped(path, 'expired', isJson));
+    },
   });
-  return conflicts;
+  return { conflicts, expired };
 }
 
 async function applyRewrites(

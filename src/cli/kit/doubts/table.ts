@@ -22,7 +22,7 @@ const changingConfig = ['config apply', 'config set', 'config rollback'];
 const ofFiles = {
   'empty-value': { when: 'the value from standard input or a pipe is empty', option: '--allow-empty', commands: ['put', 'set'] },
   'many-files': { when: 'you have not confirmed a large deletion, or a path that is "/" or ends in a slash', ...yes, commands: ['rm', 'del', 'mv', 'import', 'quota', 'route'] },
-  'permanent-copy': { when: 'a file has a lease or a TTL, which its copy or its replacement will lack', commands: ['cp', 'import'] },
+  'permanent-copy': { when: 'a copy will lack the lease of its file, or a replacement the lease or TTL', commands: ['cp', 'import'] },
   base64: { when: 'a value in a .env file needs base64, which only "doozer import" decodes', commands: ['export'] },
   'failed-input': { when: 'the input looks like the output of a failed or mistaken command', commands: ['import'] },
   'ambiguous-input': { when: 'the input may be misread', forced: ['import', 'config apply'] },

@@ -33,7 +33,7 @@ export function* scanHistoryPage(
       `The cluster has not reached ${describeStart(request)}`,
     );
   if (page.refusal !== undefined) return page.refusal;
-  const { after, busyGaps, completeAfter, events, markers = [], through } = page;
+  const { after, busyGaps, completeAfter, events, markers = [], passedExpiry, through } = page;
   const busy = busyGaps && { gaps: busyGaps, writes: markers.map(toMissingWrite) };
   const build = (): NativeReply => {
     const changes = events.map((event) => toPastChange(event, includesBodies));
@@ -46,6 +46,7 @@ export function* scanHistoryPage(
       completeAfter,
       reader,
       ...(busy && { busy }),
+      passedExpiry,
     };
   };
   const files = includesBodies ? events.flatMap(({ previous }) => previous?.file ?? []) : [];
@@ -68,7 +69,7 @@ const toMissingWrite = (marker: PastEvent) => ({
 });
 
 function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
-  const { isLeased, kind, path, previous: old, revision, source } = event;
+  const { expiry, isLeased, kind, path, previous: old, revision, source } = event;
   return {
     kind,
     path,
@@ -80,7 +81,9 @@ function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
       isLeased: old.isLeased,
       body: includesBody ? old.file.body : null,
       revision: old.revision,
+      ...(old.isLeased && { expiry: old.expiry }),
     },
     source,
+    ...(isLeased && { expiry }),
   };
 }

@@ -1,6 +1,6 @@
 // The routes from which the web view reads whole files and finds locks. They read this node's state,
 // filtered by the client's permissions, and may change in any release.
-import { limits, must, noLease } from '../../../../base/index.ts';
+import { isExpiringData, limits, must, noLease } from '../../../../base/index.ts';
 import { compileGlob, rootPath } from '../../../../core/paths/index.ts';
 import { fileAt, listMatches, type Scan, scanEach } from '../../../../core/tree/index.ts';
 import { formatClient } from '../../../../protocol/native/index.ts';
@@ -28,7 +28,8 @@ function* readFile({ node, query }: RouteRequest): Scan<ScanResult> {
   let count = 0;
   yield* scanEach(listMatches(view, glob), null, (match) => {
     if (paths.length < samplePaths) paths.push(match.path);
-    const isLeased = view.files.get(match.path)?.lease !== noLease;
+    const lease = view.files.get(match.path)?.lease;
+    const isLeased = lease !== noLease && !isExpiringData(match.path, lease);
     if (isLeased && ++leased.count <= samplePaths) leased.paths.push(match.path);
     return ++count <= limits.webCountedFilesMax;
   });
