@@ -92,6 +92,9 @@ sample(
     await expectExpiries(client);
     const { leftMs, value } = await client.countInWindow('/hits/snapshot', 1, { ttl: '1m' });
     expect([value, Math.round(leftMs / dayMs)]).toEqual([4, 30]);
+    await client.admin.finishUpgrade();
+    await client.set('/after', '');
+    await expectExpiries(client);
   },
 );
 

@@ -338,7 +338,7 @@ export const sessions = [
     source: 'ADR 50',
     wanted: { expiry: true },
     file: 'src/server/node/expiry/expiry-clock.ts',
-    test: 'test/server/node/expiry-clock.test.ts',
+    test: 'test/server/node/expiry/expiry-clock.test.ts',
     edits: [
       ['if (voter === id) return this.#own.read();', 'if (id !== null) return this.#own.read();'],
     ],
@@ -349,7 +349,7 @@ export const sessions = [
     source: 'ADR 50',
     wanted: { expiry: true },
     file: 'src/server/node/expiry/agreed-time.ts',
-    test: 'test/server/node/expiry-clock.test.ts',
+    test: 'test/server/node/expiry/expiry-clock.test.ts',
     edits: [
       [
         '{ timeMs, isFinal: latestMs - timeMs <= agreementMs }',
@@ -363,7 +363,7 @@ export const sessions = [
     source: 'ADR 50',
     wanted: { expiry: true },
     file: 'src/server/node/writes/writes.ts',
-    test: 'test/server/node/expiry-clock.test.ts',
+    test: 'test/server/node/expiry/expiry-clock.test.ts',
     edits: [['this.#deps.expiryClock.holdsWrites || ', '']],
   },
   {
@@ -372,7 +372,7 @@ export const sessions = [
     source: 'ADR 50',
     wanted: { expiry: true },
     file: 'src/server/node/expiry/expiry-clock.ts',
-    test: 'test/server/node/expiry-clock.test.ts',
+    test: 'test/server/node/expiry/expiry-clock.test.ts',
     edits: [["phase.kind !== 'running' && this.#hasExpiringFiles", 'false']],
   },
 ];

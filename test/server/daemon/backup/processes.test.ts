@@ -24,7 +24,7 @@ import { nodeTls } from '../../../support/certificates.ts';
 import { until } from '../../../support/until.ts';
 import { silentLogger } from '../../api/rpc/support/silent.ts';
 import { createBackupFixture } from '../../backup/fixture.ts';
-import { TestNodes } from '../support/test-nodes.ts';
+import { runOfflineCommand, TestNodes } from '../support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -90,6 +90,30 @@ test("a node reports its backup's state, its errors, and that its cluster was re
   expect((await client.admin.health()).alarms).toMatchObject([
     { name: 'superseded', cause: expect.stringContaining('started at b:1') },
   ]);
+});
+
+test('a token that expires while the node is stopped returns neither with its restart nor with a restore', async () => {
+  const { folder, backup } = await createStore('store');
+  const node = await nodes.start('a', { backup, minVoters: 1 });
+  const client = await nodes.client(node);
+  await until(
+    async () => (await client.admin.health()).backup.newestMs !== null,
+    'the backup has data',
+  );
+  await client.set('/token', 'x', { ttl: '2s' });
+  await client.set('/session', 'x', { ttl: '1h' });
+  const writtenMs = Date.now();
+  await node.stop();
+  const args = ['--from', folder, '--cluster', 'test'];
+  expect((await runOfflineCommand('restore', nodes.data('restored'), ...args)).status).toBe(0);
+  await until(() => Date.now() > writtenMs + 4000, 'the token is two seconds overdue');
+  for (const name of ['a', 'restored']) {
+    const reader = await nodes.client(
+      await nodes.start(name, { minVoters: 1, ...(name === 'a' && { backup }) }),
+    );
+    expect(await reader.get('/token')).toBeNull();
+    expect((await reader.get('/session')).leftMs).toBeLessThan(3_598_000);
+  }
 });
 
 test('a maintenance process verifies the backup and stores a full copy', async () => {

@@ -1,8 +1,8 @@
 // @slow
 // The leader deletes the files whose time to live has passed.
 import { expect, test } from 'vitest';
-import { getLeftMs, utf8 } from '../../../src/base/index.ts';
-import { Cluster } from '../../support/cluster.ts';
+import { getLeftMs, utf8 } from '../../../../src/base/index.ts';
+import { Cluster } from '../../../support/cluster.ts';
 
 const [minuteMs, hourMs] = [60_000, 3_600_000];
 /** Few ticks, so that hours pass quickly. */

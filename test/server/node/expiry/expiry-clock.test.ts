@@ -1,8 +1,8 @@
 // A time to live counts elections, stalls and downtime, as a majority of the voters measures them.
 import { expect, test } from 'vitest';
-import { getLeftMs, utf8 } from '../../../src/base/index.ts';
-import { findLiveFile } from '../../../src/core/tree/index.ts';
-import { Cluster, idOf } from '../../support/cluster.ts';
+import { getLeftMs, utf8 } from '../../../../src/base/index.ts';
+import { findLiveFile } from '../../../../src/core/tree/index.ts';
+import { Cluster, idOf } from '../../../support/cluster.ts';
 
 const [hourMs, weeksMs] = [3_600_000, 21 * 86_400_000];
 
