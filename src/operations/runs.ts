@@ -2,7 +2,6 @@ import { readUnsavedRun, runPaths } from '../agent/run-loop/index.ts';
 import { describeUnsaved, holderProblems } from '../agent/run-state/index.ts';
 import { ClusterError, decodeUtf8 } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
-import { maskSecretsInReason } from '../core/secrets/index.ts';
 import { parseInstance, parseWeight, serviceDirectory } from '../core/services/index.ts';
 import { sleep } from './sleep.ts';
 
@@ -50,7 +49,7 @@ export async function readClusterRunState(client: Client, name: string): Promise
       id: path.slice(path.lastIndexOf('/') + 1),
       address,
       state,
-      reason: maskSecretsInReason(reason),
+      reason,
       ...(zeroPaths.has(`${path}.weight`) && { isOut: true }),
     });
   }

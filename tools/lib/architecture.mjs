@@ -17,11 +17,11 @@
 export const modules = {
   base:                     { kind: 'pure',   may: [], npm: [] },
   'core/paths':             { kind: 'pure',   may: ['base'], npm: [] },
-  'core/services':          { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
+  'core/secrets':           { kind: 'pure',   may: ['base'], npm: [] },
+  'core/services':          { kind: 'pure',   may: ['base', 'core/paths', 'core/secrets'], npm: [] },
   'core/locks':             { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/catalog':           { kind: 'pure',   may: ['base', 'core/services'], npm: [] },
   'core/health':            { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
-  'core/secrets':           { kind: 'pure',   may: ['base'], npm: [] },
   'core/documents':         { kind: 'ported', may: ['base', 'core/secrets'], npm: ['jsonc-parser', 'smol-toml', 'yaml'] },
   'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
   'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },

@@ -8,6 +8,7 @@ import {
   truncateForMessage,
   utf8,
 } from '../../base/index.ts';
+import { maskSecretsInReason } from '../secrets/index.ts';
 import { formatIp, parseIp } from './ip.ts';
 
 /** A `draining` instance accepts no new requests and is about to stop. */
@@ -51,7 +52,10 @@ const machineIdLength = 12;
 
 const states: readonly string[] = ['passing', 'failing', 'draining'] satisfies InstanceState[];
 
-/** Parses an instance file. Returns a human-readable reason if it is invalid. */
+/**
+ * Parses an instance file. Returns a human-readable reason if it is invalid. Any program can write the
+ * file, so the secrets in its `reason` are masked.
+ */
 export function parseInstance(body: Uint8Array): Instance | string {
   if (body.length > limits.serviceFileBytesMax) {
     return `it has more than ${limits.serviceFileBytesMax} bytes`;
@@ -166,7 +170,7 @@ function readInstance(json: unknown): Instance | string {
     return '"address" is missing; expected for example {"address":"10.0.0.5:8080"}';
   const address = normaliseInstanceAddress(given);
   if (address === null) {
-    return `"address" must be an IP address and a port, such as "10.0.0.5:8080", not ${JSON.stringify(truncateForMessage(given))}`;
+    return `"address" must be an IP address and a port, such as "10.0.0.5:8080", not ${JSON.stringify(truncateForMessage(maskSecretsInReason(given)))}`;
   }
   return {
     address,
@@ -175,7 +179,7 @@ function readInstance(json: unknown): Instance | string {
     version: rest.version ?? '',
     meta: rest.meta ?? {},
     state: rest.state ?? 'passing',
-    reason: rest.reason ?? '',
+    reason: rest.reason ? maskSecretsInReason(rest.reason) : '',
     isStatic: rest.static ?? false,
     isSingle: rest.single ?? false,
     lengthMs: Math.min(rest.lengthMs ?? limits.serviceLengthMs, limits.leaseLengthMsMax),

@@ -1,8 +1,6 @@
 import { applyServiceChange, type Client } from '../../client/index.ts';
-import { maskSecretsInReason } from '../../core/secrets/index.ts';
 import {
   excludesAddress,
-  explainInstance,
   instanceFile,
   type ListedInstance,
   listedState,
@@ -42,14 +40,3 @@ export const findExcludedAddresses = (instances: readonly ListedInstance[]): Set
       .filter((each) => excludesAddress(listedState(each)))
       .map(({ instance }) => instance?.address ?? ''),
   );
-
-/** Returns why an instance is in its state. A check may quote a URL or a response, so secrets are masked. */
-export const describeInstance = (listed: ListedInstance, excluded: ReadonlySet<string>): string =>
-  maskSecretsInReason(explainInstance(listed, excluded));
-
-/** Masks the secrets in the stored reason, which any program can write. */
-export function maskReason(listed: ListedInstance): ListedInstance {
-  const { instance } = listed;
-  if (!instance?.reason) return listed;
-  return { ...listed, instance: { ...instance, reason: maskSecretsInReason(instance.reason) } };
-}

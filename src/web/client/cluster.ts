@@ -1,7 +1,6 @@
 // The programs, clients and accounts of the Cluster page.
 import { limits, must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { maskSecretsInReason } from '../../core/secrets/index.ts';
 import {
   instanceFile,
   parseInstance,
@@ -78,7 +77,7 @@ async function readInstanceOfRun(
   const { address, reason, state } = instance;
   return {
     address,
-    reason: truncateText(maskSecretsInReason(reason)),
+    reason: truncateText(reason),
     status: weight && parseWeight(weight.body) === 0 ? 'out' : state,
   };
 }

@@ -4,6 +4,7 @@ import {
   checkServiceName,
   enabledRouteOptions,
   excludesAddress,
+  explainInstance,
   formatRouteHost,
   type ListedInstance,
   type ListedState,
@@ -13,7 +14,7 @@ import {
   routesDirectory,
 } from '../../core/services/index.ts';
 import { ServiceFollower } from '../../operations/services/follower.ts';
-import { describeInstance, mayReadService } from '../../operations/services/services.ts';
+import { mayReadService } from '../../operations/services/services.ts';
 import type {
   InstanceRow,
   Report,
@@ -150,7 +151,7 @@ function toInstanceRow(
     address,
     version: truncateText(version),
     tags: tags.slice(0, limits.webReportItems).map(truncateText),
-    reason: truncateText(describeInstance(listed, summary?.excludedAddresses ?? new Set())),
+    reason: truncateText(explainInstance(listed, summary?.excludedAddresses ?? new Set())),
     weight,
     weightRevision: follower.getWeightRevision(service, id),
     sinceMs,

@@ -110,6 +110,25 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
   expect(await get(usual.admin, '/services')).toMatch(/^200 .*"spy"/);
 });
 
+test('the admin port masks the secrets in a hand-written instance, and only those', async () => {
+  const node = await testNodes.start('masked');
+  const client = await testNodes.client(node);
+  const write = (id, fields) =>
+    client.set(
+      `/service/db/${id}`,
+      JSON.stringify({ address: '10.0.0.5:80', static: true, state: 'failing', ...fields }),
+    );
+  await write('a', { reason: 'cannot reach postgres://app:hunter2@db/shop' });
+  await write('b', { reason: 'invalid token: it has expired' });
+  await write('c', { address: 'postgres://app:hunter2@db' });
+  const { admin } = await started(node.address);
+  await expect.poll(() => get(admin, '/readyz')).toBe('200 ready\n');
+  const services = await get(admin, '/services');
+  expect(services).toContain('cannot reach postgres://app:(hidden)@db/shop');
+  expect(services).toContain('invalid token: it has expired');
+  expect(services + (await get(admin, '/v1/health/service/db'))).not.toContain('hunter2');
+});
+
 test('the admin port shows the registry only to its clients, and probes and metrics to all', async () => {
   const { address } = await testNodes.start('3');
   const [usual, remote] = await Promise.all([

@@ -2,6 +2,7 @@ import { ClusterError, truncateForMessage } from '../../../base/index.ts';
 import {
   checkServiceName,
   defaultWeight,
+  explainInstance,
   type ListedInstance,
   listedFromJson,
   listedState,
@@ -10,9 +11,7 @@ import {
   weightMax,
 } from '../../../core/services/index.ts';
 import {
-  describeInstance,
   findExcludedAddresses,
-  maskReason,
   readServices,
   type Services,
 } from '../../../operations/services/services.ts';
@@ -192,7 +191,7 @@ async function printJson(
   instances: readonly ListedInstance[],
 ): Promise<void> {
   const lines = instances.map((each) => {
-    const { instance, ...rest } = listedToJson(maskReason(each));
+    const { instance, ...rest } = listedToJson(each);
     const { id, ...more } = rest;
     return jsonLine({
       service,
@@ -214,7 +213,7 @@ function serviceRow(name: string, instances: readonly ListedInstance[]): string[
   const problem =
     first === undefined
       ? ''
-      : `${first.id} ${listedState(first)}${sanitise(describeInstance(first, findExcludedAddresses(instances)), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
+      : `${first.id} ${listedState(first)}${sanitise(explainInstance(first, findExcludedAddresses(instances)), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
   return [
     name,
     `${passing.length} of ${instances.length}`,
@@ -232,7 +231,7 @@ function instanceRow(each: ListedInstance, excluded: ReadonlySet<string>): strin
     formatElapsed(sinceMs === null ? null : Date.now() - sinceMs),
     String(weight),
     sanitise(instance?.tags.join(',') ?? '') || '-',
-    sanitise(describeInstance(each, excluded)),
+    sanitise(explainInstance(each, excluded)),
   ];
 }
 
