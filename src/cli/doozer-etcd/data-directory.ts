@@ -13,10 +13,13 @@ import {
   toImportedAuth,
 } from '../../agent/mirror/index.ts';
 import { formatShellCommand } from '../../base/index.ts';
+import { rootName } from '../../core/tree/index.ts';
 import {
   EtcdSnapshotReader,
+  isAuthWithheld,
   type KeyValue,
   readRestoredMembers,
+  type SnapshotAuth,
   SnapshotFileError,
   type SnapshotSummary,
 } from '../../protocol/etcd/index.ts';
@@ -40,6 +43,23 @@ const hasLogFiles = (path: string): boolean =>
 function rejectFile(flag: string, path: string): void {
   if (existsSync(path) && !statSync(path).isDirectory())
     throw unusableOptionError(`cannot use "${path}" for ${flag}: it is not a directory`);
+}
+
+/** Adds a user root without a password, so that only the node's secret grants access. @throws SnapshotFileError */
+function replaceWithheldAuth(
+  auth: SnapshotAuth,
+  hasSecret: boolean,
+  warn: (message: string) => void,
+): SnapshotAuth {
+  const problem = 'an account has saved the snapshot from a protected cluster, so it has no users';
+  if (!hasSecret)
+    throw new SnapshotFileError(
+      `${problem}; start all members with the same DOOZERD_PEER_SECRET, which then serves as the password of root`,
+    );
+  warn(
+    `${problem}; authentication is enabled, so log in as root with the nodes' secret, and add the users again`,
+  );
+  return { ...auth, users: [{ name: rootName, passwordHash: null, roles: [rootName] }] };
 }
 
 /** The directory of `--data-dir`. */
@@ -74,14 +94,17 @@ export class EtcdDataDirectory {
     this.restoredPeerUrls = hasEtcdFiles ? this.#readRestoredPeerUrls() : undefined;
   }
 
-  /** Reads and checks the restored database. @throws CliError */
-  readRestoredData(): InitialEtcdData {
+  /** Reads and checks the restored database. `hasSecret`: the node has a read-write secret. @throws CliError */
+  readRestoredData(hasSecret: boolean, warn: (message: string) => void): InitialEtcdData {
     const path = this.databasePath;
     return explainFailure(path, () => {
       const file = new SnapshotFile(path);
       this.#database = file;
       const snapshot = new EtcdSnapshotReader(file).readSummary({ checksum: crc32 });
       const { totalBytes } = checkLimits(snapshot);
+      const auth = isAuthWithheld(snapshot.auth)
+        ? replaceWithheldAuth(snapshot.auth, hasSecret, warn)
+        : snapshot.auth;
       // The node retains `readChunks`, which therefore must not refer to the list of keys.
       const { keyCount, leases, revision } = snapshot;
       const split = splitLastRevision(snapshot) ?? splitWithUnknownValues(snapshot);
@@ -103,7 +126,7 @@ export class EtcdDataDirectory {
         totalBytes,
         revision: losesChanges ? revision + 1 : revision,
         leases,
-        auth: toImportedAuth(snapshot.auth),
+        auth: toImportedAuth(auth),
         readChunks: () => toChunks(readKeys()),
         lastChanges: split?.changes.map(withKnownLease) ?? null,
       };

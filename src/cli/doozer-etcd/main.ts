@@ -64,7 +64,8 @@ export async function doozerEtcd(
   reportMistakes(t.settings, options.dataDirectory, { printError: warn });
   if (isSwitchOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
-  const initialEtcdData = directory.restoredPeerUrls && directory.readRestoredData();
+  const initialEtcdData =
+    directory.restoredPeerUrls && directory.readRestoredData(options.secrets.rw !== '', warn);
   const { databasePath, hasDoozerData } = directory;
   if (initialEtcdData) directory.beginImport();
   else if (isBarrier(databasePath))

@@ -19,7 +19,11 @@ export { eventBytes, keyValueBytesMax, ResponseContents } from './response-size.
 export { areSameEvents } from './same-events.ts';
 export type { MessageType } from './schema.ts';
 export { message } from './schema.ts';
-export type { SnapshotAuth } from './snapshot/auth-buckets.ts';
+export {
+  isAuthWithheld,
+  type SnapshotAuth,
+  withheldSnapshotAuth,
+} from './snapshot/auth-buckets.ts';
 export type { RandomAccessFile } from './snapshot/bolt-reader.ts';
 export { SnapshotFileError } from './snapshot/bolt-reader.ts';
 export type { BoltFile } from './snapshot/bolt-writer.ts';

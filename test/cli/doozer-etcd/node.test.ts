@@ -4,6 +4,7 @@ import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:f
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { Authority, readCredentials } from '../../../firedrills/support/authority.ts';
+import { freePorts } from '../../../firedrills/support/processes.ts';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
 import { slots } from '../../server/daemon/support/test-nodes.ts';
@@ -211,6 +212,36 @@ test.runIf(hasPrograms('etcdctl'))(
     await third.stop();
     for (const node of await Promise.all([rollBack(0), waiting]))
       expect(await grpc(node).get('k')).toBe(value);
+  },
+);
+
+test.runIf(hasPrograms('etcdctl'))(
+  "a cluster that is restored from an account's snapshot needs a secret, and is closed",
+  async () => {
+    const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
+    const source = await start('source', {}, { DOOZERD_SECRET: 'the-first-secret' });
+    const terminal = new FakeTerminal('', {
+      DOOZER_URI: `doozer:?ca=${source.address}&sk=the-first-secret`,
+    });
+    await doozer(['access', 'add', 'job', '--read=/etcd/**', '--json'], terminal);
+    const root = await grpc(source).logIn('root', 'the-first-secret');
+    await root.put('k', 'v');
+    const user = `--user=job:${JSON.parse(terminal.output).secret}`;
+    await run('etcdctl', '--endpoints', source.etcdAddress, user, 'snapshot', 'save', 'db');
+    const url = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    const member = [
+      '--name=a',
+      '--data-dir=a',
+      `--initial-cluster=a=${url}`,
+      `--initial-advertise-peer-urls=${url}`,
+    ];
+    await run(lacks('etcdutl') ? 'etcdctl' : 'etcdutl', 'snapshot', 'restore', 'db', ...member);
+    const flags = { 'listen-peer-urls': url };
+    await expect(start('a', flags)).rejects.toThrow('the same DOOZERD_PEER_SECRET');
+    const client = grpc(await start('a', flags, { DOOZERD_PEER_SECRET: 'the-second-secret' }));
+    await expect(client.get('k')).rejects.toThrow('user name is empty');
+    await expect(client.logIn('root', '')).rejects.toThrow('authentication failed');
+    expect(await (await client.logIn('root', 'the-second-secret')).get('k')).toBe('v');
   },
 );
 

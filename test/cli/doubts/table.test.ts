@@ -26,6 +26,7 @@ const testedElsewhere = {
   'forget-unsaved': 'test/cli/run/run-manage.test.ts',
   'stop-unsaved': 'test/agent/supervisor/faults.nightly.test.ts',
   'no-checksum': 'test/server/api/etcd/migration.test.ts',
+  'withheld-users': 'test/server/api/etcd/migration.test.ts',
   'switch-over': 'test/cli/etcd-mirror/follow.test.ts',
   'open-mirror': 'test/cli/etcd-mirror/follow.test.ts',
   'etcd-running': 'test/cli/etcd-mirror/follow.test.ts',

@@ -46,7 +46,6 @@ With --json: {"revision", "etcdRevision", "keys", "leases", "users", "roles", "d
 --cut-over shows its plan and asks. It stops etcd's writes with alarms, copies the rest, verifies it, and opens
 this cluster. If it is interrupted, repeat it or use --abort; the two sides never both accept writes. With --json:
 {"revision", "pauseMs"}. If etcd is lost, --take-over opens the mirror as it is, and raises the revision by 1,000,000,000.`)
-    .option('--skip-users', 'import no users or roles, and do not enable authentication')
     .option('--follow', 'mirror the etcd at ENDPOINTS until stopped')
     .option('--compare', 'compare the mirror with the etcd at ENDPOINTS')
     .option('--cut-over', 'stop writes to the etcd at ENDPOINTS, and open the mirror for writes')

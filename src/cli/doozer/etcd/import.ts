@@ -14,6 +14,7 @@ import { ClusterError, formatByteSize, formatCount, limits } from '../../../base
 import { etcdDirectory } from '../../../core/paths/index.ts';
 import {
   EtcdSnapshotReader,
+  isAuthWithheld,
   SnapshotFileError,
   type SnapshotSummary,
 } from '../../../protocol/etcd/index.ts';
@@ -49,9 +50,15 @@ export async function importSnapshot(context: EtcdContext, path: string): Promis
         onProgress: (count) => show(() => `${count} changes read`),
       });
       const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
-      const auth = context.options.skipUsers ? null : toImportedAuth(snapshot.auth);
+      const { skipUsers = false } = context.options;
+      const lacksUsers = isAuthWithheld(snapshot.auth);
+      const auth = skipUsers || lacksUsers ? null : toImportedAuth(snapshot.auth);
 
       const client = await context.connect();
+      if (lacksUsers && !skipUsers && (await client.admin.health()).anonymousAccess !== 'none')
+        throw new SnapshotFileError(
+          'an account has saved it from a protected cluster, so it has no users, and any client could read its keys here; first give the nodes a secret, without --anonymous-read, or add --skip-users to accept that',
+        );
       // The keys of an unfinished import count as used memory until `begin` has removed them.
       const hasKeys = (await client.stat(etcdDirectory)) !== null;
       await checkCluster(client, size, hasKeys ? { bytes: 0, valueBytes: 0 } : null);

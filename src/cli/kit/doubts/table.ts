@@ -60,6 +60,7 @@ const ofOperators = {
   'forget-unsaved': { when: 'the run to --forget may have unsaved data', option: '--force', commands: ['run'] },
   'stop-unsaved': { when: 'the final save of --stop fails, so that a standby starts without the changes', option: '--force', commands: ['run'] },
   'no-checksum': { when: 'the database has no checksum', option: '--skip-hash-check', commands: ['etcd import'] },
+  'withheld-users': { when: 'an account has saved the snapshot, and any client can read this cluster', option: '--skip-users', help: 'import no users or roles, and do not enable authentication', commands: ['etcd import'] },
   'switch-over': { when: 'you have not confirmed the plan', ...yes, commands: ['etcd import'] },
   'open-mirror': { when: 'the mirror admits clients that etcd refuses', option: '--force', commands: ['etcd import'] },
   'etcd-running': { when: 'the etcd to --take-over still accepts connections', option: '--force', commands: ['etcd import'] },

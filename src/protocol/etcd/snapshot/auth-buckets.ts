@@ -18,6 +18,13 @@ export type SnapshotAuth = {
 
 export const noSnapshotAuth: SnapshotAuth = { isEnabled: false, revision: 1, users: [], roles: [] };
 
+/** Replaces the users for a client that may not read them. etcd restores it as a cluster that admits no client. */
+export const withheldSnapshotAuth: SnapshotAuth = { ...noSnapshotAuth, isEnabled: true };
+
+/** etcd itself never enables authentication without a user. */
+export const isAuthWithheld = ({ isEnabled, users }: SnapshotAuth): boolean =>
+  isEnabled && users.length === 0;
+
 type StoredUser = Pick<EtcdUser, 'name' | 'roles'> & {
   readonly password: string;
   readonly options: UserOptions | null;

@@ -22,6 +22,7 @@ import {
   type SnapshotLease,
   type SnapshotResponse,
   type SnapshotValues,
+  withheldSnapshotAuth,
 } from '../../../protocol/etcd/index.ts';
 import { type ResponseScan, type ScanOwner, ScanRunner } from '../rpc/index.ts';
 import type { EtcdCall } from './call.ts';
@@ -151,7 +152,7 @@ function* scanLayout(state: TreeState, etcd: EtcdState, includesUsers: boolean):
   const plan = planSnapshot({
     auth: includesUsers
       ? { isEnabled: tokenKey !== null, revision, users: [...users], roles: [...roles] }
-      : undefined,
+      : withheldSnapshotAuth,
     revision: etcd.revision,
     keys: {
       length: sorted.length,

@@ -6,7 +6,12 @@ import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ImportCommands } from '../../../../src/agent/mirror/import/import-commands.ts';
 import { limits } from '../../../../src/base/index.ts';
-import { decodeJson, encodeJson, methods } from '../../../../src/protocol/etcd/index.ts';
+import {
+  decodeJson,
+  encodeJson,
+  methods,
+  withheldSnapshotAuth,
+} from '../../../../src/protocol/etcd/index.ts';
 import { startProgram } from '../../../cli/program.ts';
 import { createKeys, readDatabase, writeDatabase } from '../../../protocol/etcd/support.ts';
 import { startEtcd } from '../../../support/etcd-process.ts';
@@ -265,4 +270,22 @@ test('a snapshot includes the values on disk, without blocking on them @slow', a
   expect(keys.map(({ value }) => sha256(value))).toEqual(values.map(sha256));
   expect(await readMetric(node.daemon, 'doozer_value_reads_total')).toBeGreaterThan(0);
   expect(await blockingReads(node.daemon)).toBe(0);
+});
+
+test("imports an account's snapshot into an open cluster only with --skip-users @slow", async () => {
+  const auth = withheldSnapshotAuth;
+  const snapshot = withHash(
+    writeDatabase({ revision: 9, keys: createKeys(3, 1), leases: [], auth }),
+  );
+  const open = await startNode();
+  expect(await runImport(open, snapshot)).toMatchObject({
+    status: 2,
+    errors: expect.stringContaining('any client could read its keys'),
+  });
+  expect((await runImport(open, snapshot, '--skip-users')).status).toBe(0);
+  const closed = await startNode();
+  await enableAuth(closed.grpc());
+  const uri = `doozer:?ca=${closed.daemon.address}&sk=root:root-pw`;
+  expect((await runImport(closed, snapshot, '-a', uri)).status).toBe(0);
+  await closed.grpc().logIn('alice', 'alice-pw');
 });
