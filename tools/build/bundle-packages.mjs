@@ -16,7 +16,7 @@ const specifiers = [
 /** These have most of their code in common, so one file exports the names of all of them. */
 const awsProviders = [
   ...['login', 'sso'].map((name) => `@aws-sdk/credential-provider-${name}`),
-  ...['@aws-sdk/nested-clients/sts', '@smithy/credential-provider-imds'],
+  ...['@aws-sdk/core/client', '@aws-sdk/nested-clients/sts', '@smithy/credential-provider-imds'],
 ];
 
 const toBaseName = (specifier) =>

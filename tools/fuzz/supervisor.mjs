@@ -14,6 +14,7 @@ export const targetNames = [
   'documents',
   'etcd-messages',
   'xml',
+  'ini',
   'log',
   'snapshot',
   'snapshot-blocks',

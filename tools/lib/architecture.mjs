@@ -38,7 +38,7 @@ export const modules = {
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
   'io/x509':                { kind: 'system', may: [], npm: ['@peculiar/asn1-schema', '@peculiar/asn1-x509'] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },
-  'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['@aws-sdk/credential-provider-login', '@aws-sdk/credential-provider-sso', '@aws-sdk/nested-clients', '@smithy/credential-provider-imds', '@smithy/core', '@smithy/fetch-http-handler', 'aws4'] },
+  'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['@aws-sdk/core', '@aws-sdk/credential-provider-login', '@aws-sdk/credential-provider-sso', '@aws-sdk/nested-clients', '@smithy/credential-provider-imds', '@smithy/core', '@smithy/fetch-http-handler', 'aws4'] },
   'client/common':          { kind: 'ported', may: ['base', 'core/paths', 'protocol'], npm: [] },
   'client/transport':       { kind: 'ported', may: ['base', 'protocol', 'io/interfaces', 'io/async', 'client/common'], npm: [] },
   'client/data':            { kind: 'ported', may: ['base', 'core/paths', 'protocol', 'io/interfaces', 'io/async', 'client/common', 'client/transport'], npm: [] },

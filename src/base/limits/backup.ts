@@ -16,6 +16,13 @@ export const backupLimits = {
   storeBytesPerMs: 32,
   storeBufferedBytesMax: 8 * mib,
   storeTriesMax: 6,
+  /** How long a repeated upload waits for `100 Continue` before it sends its body anyway, as in the AWS CLI. */
+  storeContinueMs: 1000,
+  /**
+   * The largest object of a backup, which a server must accept: `backupIncrementBytesMax`, one more
+   * response of `frameBytesMax`, and the envelope.
+   */
+  storeUploadBytesMax: 25 * mib,
   /** Redirects followed in one attempt of an S3 request. More cause ERR_STORE_REFUSED. */
   storeRedirectsMax: 5,
   /** The range of the exponential backoff between attempts. */

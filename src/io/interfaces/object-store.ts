@@ -21,6 +21,8 @@ export type StoredObject = {
 export type ObjectStore = {
   /** The location, without secrets, for use in messages. */
   readonly name: string;
+  /** True for a server, which may limit the size of a request. */
+  readonly mayLimitUploads?: boolean;
   /** Writes an object, which is durable when the promise resolves. Idempotent. */
   readonly create: (name: string, bytes: Uint8Array) => Promise<void>;
   /**

@@ -1,15 +1,19 @@
 import { isIP } from 'node:net';
 import { ClusterError, trimBlanks } from '../../base/index.ts';
+import {
+  checkAwsRegion,
+  type EndpointSettings,
+  formatS3Endpoint,
+  readEndpointSettings,
+} from './endpoint.ts';
 import type { Env } from './env.ts';
 import type { AwsProfile } from './profile.ts';
 
 /** The location of an S3 bucket and the key prefix that doozer uses in it. */
-export type Bucket = {
+export type Bucket = EndpointSettings & {
   readonly bucket: string;
   /** Empty, or ends with a slash. */
   readonly prefix: string;
-  /** `null` for the default AWS endpoint. */
-  readonly endpoint: string | null;
   readonly region: string;
   /** The bucket is addressed in the host name instead of the path. */
   readonly isVirtualHosted: boolean;
@@ -33,26 +37,23 @@ export function resolveBucket(url: string, env: Env, profile: AwsProfile): Bucke
     throw badArgument(
       'Invalid S3 URL: use s3://BUCKET/PREFIX; credentials, endpoint and region come from the environment',
     );
-  const endpoint = getEndpoint(env, profile);
+  const region = env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || profile['region'] || 'us-east-1';
+  const settings = readEndpointSettings('s3', env, profile);
+  const { endpoint } = settings;
+  if (endpoint === null) checkAwsRegion(settings, region);
   if (endpoint !== null && !isEndpoint(endpoint))
     throw badArgument(
       'Invalid S3 endpoint in AWS_ENDPOINT_URL: use a URL of the form https://HOST:PORT',
     );
   return {
+    ...settings,
     bucket,
     prefix: parts.map((part) => `${part}/`).join(''),
     endpoint: endpoint?.replace(/\/+$/, '') ?? null,
-    region: env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || profile['region'] || 'us-east-1',
+    region,
     isVirtualHosted: wantsVirtualHost(env, profile, endpoint) && fitsHostName(bucket, endpoint),
     encryptionHeaders: encryptionHeaders(env),
   };
-}
-
-/** Returns the configured endpoint, or `null` for AWS's own. */
-function getEndpoint(env: Env, profile: AwsProfile): string | null {
-  if (env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS']?.toLowerCase() === 'true') return null;
-  const given = env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'];
-  return given || profile['s3.endpoint_url'] || profile['endpoint_url'] || null;
 }
 
 function wantsVirtualHost(env: Env, profile: AwsProfile, endpoint: string | null): boolean {
@@ -106,12 +107,11 @@ function isEndpoint(text: string): boolean {
  * Returns the URL of an object, with every byte that a server could misinterpret percent-encoded.
  */
 export function objectUrl(
-  { bucket, endpoint, isVirtualHosted }: Bucket,
+  { bucket, isVirtualHosted, ...settings }: Bucket,
   region: string,
   key: string,
 ): URL {
-  const root =
-    endpoint ?? `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
+  const root = formatS3Endpoint(settings, region);
   const base = isVirtualHosted ? root.replace('://', `://${bucket}.`) : `${root}/${bucket}`;
   return new URL(`${base}/${key.split('/').map(percentEncode).join('/')}`);
 }

@@ -1,8 +1,15 @@
 // One HTTP request. It does not use `fetch`, which adds 16 MiB to each process that loads it with a dispatcher.
-import { Agent as HttpAgent, type IncomingMessage, request as startRequest } from 'node:http';
+import {
+  type ClientRequest,
+  Agent as HttpAgent,
+  type IncomingMessage,
+  request as startRequest,
+} from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import { addAbortSignal, Readable } from 'node:stream';
-import { concatBytes } from '../../base/index.ts';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import { TLSSocket } from 'node:tls';
+import { concatBytes, limits } from '../../base/index.ts';
 
 export type HttpRequest = {
   readonly method: string;
@@ -10,8 +17,12 @@ export type HttpRequest = {
   readonly headers: Readonly<Record<string, string>>;
   /** Each chunk is taken when the socket has room for it. */
   readonly body?: Iterable<Uint8Array>;
+  /** Sends `Expect: 100-continue`, so that the server can refuse the request before its body. */
+  readonly expectsContinue?: boolean;
   /** Also ends the body of the response. */
   readonly signal: AbortSignal;
+  /** Called once the request has a connection. No byte of it is sent before. */
+  readonly onConnected?: () => void;
 };
 
 /** The names are in lower case. */
@@ -22,6 +33,8 @@ export type HttpResponse = {
   readonly headers: HttpHeaders;
   /** Read it to its end, or destroy it. */
   readonly body: Readable;
+  /** The proxy that has forwarded the request, and may have responded itself. */
+  readonly proxyHost?: string;
 };
 
 /** Follows no redirect. */
@@ -33,21 +46,31 @@ export const createAgent = ({ protocol }: URL, options: AgentOptions): HttpAgent
 /** `target` has the address, an agent for its protocol, and any headers for a proxy. */
 export async function sendRequest(
   target: RequestOptions,
-  { body = [], headers, method, signal }: HttpRequest,
+  { body = [], expectsContinue = false, headers, method, onConnected, signal }: HttpRequest,
 ): Promise<HttpResponse> {
   signal.throwIfAborted();
   const request = startRequest({
     ...target,
     method,
-    headers: { 'user-agent': 'doozer', ...headers, ...(target.headers as HttpHeaders) },
+    headers: {
+      'user-agent': 'doozer',
+      ...(expectsContinue && { expect: '100-continue' }),
+      ...headers,
+      ...(target.headers as HttpHeaders),
+    },
     signal,
   });
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
   request.on('response', resolve).on('error', reject);
+  request.on('socket', (socket) => {
+    if (request.reusedSocket) onConnected?.();
+    else
+      socket.once(socket instanceof TLSSocket ? 'secureConnect' : 'connect', () => onConnected?.());
+  });
   // Node reports an abort only once the request has a socket.
   const abort = (): void => reject(signal.reason);
   signal.addEventListener('abort', abort);
-  Readable.from(body).pipe(request);
+  writeBody(request, body, expectsContinue);
   const response = await promise.finally(() => signal.removeEventListener('abort', abort));
   // A server that refuses an upload may never read the rest of it.
   response.on('close', () => request.writableFinished || request.destroy());
@@ -56,6 +79,44 @@ export async function sendRequest(
     headers: response.headers as HttpHeaders,
     body: addAbortSignal(signal, response),
   };
+}
+
+function writeBody(
+  request: ClientRequest,
+  body: Iterable<Uint8Array>,
+  expectsContinue: boolean,
+): void {
+  const source = Readable.from(pace(body));
+  let timer: NodeJS.Timeout | undefined;
+  const stopWaiting = (): void => {
+    clearTimeout(timer);
+    request.off('continue', start);
+  };
+  const start = (): void => {
+    stopWaiting();
+    source.pipe(request);
+  };
+  request.on('close', stopWaiting).on('response', ({ statusCode = 0 }) => {
+    stopWaiting();
+    if (statusCode >= 300) source.unpipe(request);
+  });
+  if (!expectsContinue) return start();
+  // Some proxies never send 100.
+  timer = setTimeout(start, limits.storeContinueMs);
+  request.on('continue', start);
+}
+
+/**
+ * Lets the socket read between the chunks. A server may refuse an upload and close the connection, and
+ * Node discards the unread response when the next write fails.
+ */
+async function* pace(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let isFirst = true;
+  for (const chunk of chunks) {
+    if (!isFirst) await nextIteration();
+    isFirst = false;
+    yield chunk;
+  }
 }
 
 /** Reads a response body. @throws if it is truncated or longer than `bytesMax` */

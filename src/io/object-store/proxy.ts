@@ -90,7 +90,7 @@ export function createProxySender(proxy: URL, options: AgentOptions): Send {
       { ...addressProxy(proxy, url.host, url.href), agent },
       request,
     );
-    if (response.status !== 407) return response;
+    if (response.status !== 407) return { ...response, proxyHost: proxy.host };
     response.body.destroy();
     throw new ProxyRefusal(response.status);
   };

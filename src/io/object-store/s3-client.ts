@@ -20,7 +20,7 @@ import {
   type S3Response,
   unencryptedFailure,
 } from './s3-failure.ts';
-import { Download, ProgressWatchdog, uploadChunks } from './s3-transfer.ts';
+import { Download, ProgressWatchdog, uploadChunkBytes, uploadChunks } from './s3-transfer.ts';
 import { storeRefusedError } from './store-errors.ts';
 import { findText, parseXml } from './xml.ts';
 
@@ -40,7 +40,18 @@ export type S3Call = {
 /** The problems already corrected in this call. Each is corrected at most once. */
 type Corrections = Set<'region' | 'clock' | 'credentials'>;
 
-type Transfer = { readonly watchdog: ProgressWatchdog; readonly download: Download };
+type Transfer = {
+  readonly watchdog: ProgressWatchdog;
+  readonly download: Download;
+  /** A server that refuses an upload may reset the connection, so the next attempt asks before it sends the body. */
+  readonly followsLostConnection: boolean;
+  isConnected: boolean;
+};
+
+export type S3Result = S3Response & {
+  /** An earlier attempt of this call may have been executed. */
+  readonly mayBeRepeated: boolean;
+};
 
 /** The clock skew above which the signing time is corrected. AWS accepts up to 15 minutes. */
 const clockSkewMsMax = 300_000;
@@ -69,26 +80,29 @@ export class S3Client {
    * @throws ERR_STORE_UNREACHABLE, ERR_STORE_REFUSED; with effect `unknown` if the request may have
    * been executed
    */
-  async request(call: S3Call): Promise<S3Response> {
+  async request(call: S3Call): Promise<S3Result> {
     let until = performance.now() + limits.storeCallMs;
     const download = new Download();
     const corrections: Corrections = new Set();
     let isSent = false;
+    let followsLostConnection = false;
     for (let tries = 1; ; tries++) {
       const { peakReceivedBytes } = download;
-      const transfer = { watchdog: new ProgressWatchdog(this.#attemptTimeoutMs), download };
+      const watchdog = new ProgressWatchdog(this.#attemptTimeoutMs);
+      const transfer: Transfer = { watchdog, download, followsLostConnection, isConnected: false };
       const outcome = await this.#attempt(call, corrections, transfer).finally(() =>
-        transfer.watchdog.stop(),
+        watchdog.stop(),
       );
       // Time and attempts during which the transfer made progress do not count towards the retry
       // limits.
-      until += transfer.watchdog.startToLastProgressMs;
+      until += watchdog.startToLastProgressMs;
       if (download.peakReceivedBytes > peakReceivedBytes) {
         tries = 1;
         until = performance.now() + limits.storeCallMs;
       }
       if (outcome === null) continue;
-      if ('status' in outcome) return outcome;
+      if ('status' in outcome) return { ...outcome, mayBeRepeated: isSent };
+      followsLostConnection = outcome.isConnectionLost === true;
       isSent ||= outcome.mayHaveExecuted && call.method !== 'GET';
       const pauseMs = backoffMs(tries - 1, limits.storeRetryMsMin, limits.storeRetryMsMax);
       const waitMs = Math.random() * pauseMs;
@@ -132,7 +146,9 @@ export class S3Client {
     try {
       reply = await this.#sendFollowingRedirects(call, credentials, transfer);
     } catch (error) {
-      return error instanceof ClusterError ? unsentFailure(error) : classifyNetworkError(error);
+      return error instanceof ClusterError
+        ? unsentFailure(error)
+        : classifyNetworkError(error, transfer.isConnected);
     }
     // A web server that is not S3 may respond with 200 to any request.
     const isTagged = call.key === '' || call.method === 'DELETE' || 'etag' in reply.headers;
@@ -147,7 +163,8 @@ export class S3Client {
     } catch (error) {
       return unsentFailure(error);
     }
-    return classifyResponse(reply, region, credentials.source);
+    const bodyBytes = call.body?.length ?? 0;
+    return classifyResponse(reply, { region, source: credentials.source, bodyBytes });
   }
 
   /**
@@ -212,8 +229,9 @@ export class S3Client {
     url: URL,
     call: S3Call,
     credentials: Credentials,
-    { watchdog, download }: Transfer,
+    transfer: Transfer,
   ): Promise<S3Response> {
+    const { download, followsLostConnection, watchdog } = transfer;
     const { method, body } = call;
     const headers: Record<string, string> = {
       ...call.headers,
@@ -245,7 +263,11 @@ export class S3Client {
         ...(body !== undefined && { 'content-length': String(body.length) }),
       },
       ...(body !== undefined && { body: uploadChunks(body, watchdog) }),
+      expectsContinue: followsLostConnection && (body?.length ?? 0) > uploadChunkBytes,
       signal: watchdog.signal,
+      onConnected: () => {
+        transfer.isConnected = true;
+      },
     });
     watchdog.recordProgress();
     const isObject =
@@ -256,7 +278,7 @@ export class S3Client {
   }
 
   async #readResponse(response: HttpResponse, watchdog: ProgressWatchdog): Promise<S3Response> {
-    const { status, headers } = response;
+    const { status, headers, proxyHost } = response;
     const body = await readResponseBody(response, limits.storeResponseBytesMax, () =>
       watchdog.recordProgress(),
     );
@@ -267,6 +289,7 @@ export class S3Client {
       status,
       headers,
       body,
+      proxyHost,
       code: findText(error, 'Code') ?? '',
       message: findText(error, 'Message') ?? '',
       // Validated because it becomes part of a host name.

@@ -1,5 +1,11 @@
 // Classifies S3 and network errors, and explains them to the operator.
-import { type ErrorCode, trimBlanks } from '../../base/index.ts';
+import {
+  decodeUtf8,
+  type ErrorCode,
+  formatByteSize,
+  limits,
+  trimBlanks,
+} from '../../base/index.ts';
 import type { HttpHeaders } from './http.ts';
 import { ProxyFailure } from './proxy.ts';
 
@@ -12,6 +18,8 @@ export type S3Response = {
   readonly message: string;
   /** The bucket's region, if the response names it. */
   readonly region: string | null;
+  /** The proxy that has forwarded the request, and may have responded itself. */
+  readonly proxyHost?: string | undefined;
 };
 
 /** The reason why an attempt failed. */
@@ -28,6 +36,8 @@ export type S3Failure = {
   readonly isTransient: boolean;
   /** The server may have executed the request, or may still do so. */
   readonly mayHaveExecuted: boolean;
+  /** The connection broke before the response was complete. */
+  readonly isConnectionLost?: boolean;
 };
 
 /**
@@ -36,7 +46,8 @@ export type S3Failure = {
  */
 const transientCodes =
   /^(?:SlowDown|Throttling|RequestTimeout|InternalError|ServiceUnavailable|OperationAborted|ConditionalRequestConflict|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch|RequestLimitExceeded|TooManyRequests|BandwidthLimitExceeded)/;
-const transientStatuses: ReadonlySet<number> = new Set([408, 409, 429, 500, 502, 503, 504]);
+/** 417 rejects the header `Expect`, which the next attempt omits. */
+const transientStatuses: ReadonlySet<number> = new Set([408, 409, 417, 429, 500, 502, 503, 504]);
 /**
  * A CDN in front of the server, such as Cloudflare's for R2, uses these status codes to report a
  * problem with the origin server.
@@ -83,8 +94,18 @@ const advice = new Map([
   ['RequestTimeTooSkewed', "this machine's clock is wrong: correct it"],
 ]);
 
-/** Classifies an error response. `region` is the region for which the request was signed. */
-export function classifyResponse(response: S3Response, region: string, source: string): S3Failure {
+type SentRequest = {
+  /** The region for which the request was signed. */
+  readonly region: string;
+  /** Where its credentials came from. */
+  readonly source: string;
+  readonly bodyBytes: number;
+};
+
+export function classifyResponse(
+  response: S3Response,
+  { bodyBytes, region, source }: SentRequest,
+): S3Failure {
   const { status, code, region: other } = response;
   const isTransient =
     transientCodes.test(code) || transientStatuses.has(status) || isOriginErrorStatus(status);
@@ -93,10 +114,12 @@ export function classifyResponse(response: S3Response, region: string, source: s
   if (reason !== undefined && credentialCodes.has(code)) reason += ` (from ${source})`;
   if (other !== null && other !== region && status < 500)
     reason = `the bucket is in the region ${other}, not ${region}: set AWS_REGION=${other}`;
+  if (code === '' && !isTransient) reason = describeForeignResponse(response);
   if (/Quota|StorageFull|TooManyKeys/i.test(code) || status === 507)
     reason = 'the store is full: free some space, or raise the quota';
-  if (code === '' && !isTransient)
-    reason = `the response (status ${status}) is not from an S3 server: correct AWS_ENDPOINT_URL`;
+  if (status === 413 || code === 'EntityTooLarge') reason = describeSizeLimit(status, bodyBytes);
+  // A proxy also responds with 503 if it has lost the server's response.
+  const isThrottled = status === 429 || code === 'SlowDown';
   return {
     code: isTransient ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
     message:
@@ -104,8 +127,24 @@ export function classifyResponse(response: S3Response, region: string, source: s
       `the server responded with ${code || `status ${status}`}${quoteMessage(response.message)}`,
     ...(code === 'InvalidObjectState' && { cause: { isArchived: true }, isAboutObject: true }),
     isTransient,
-    mayHaveExecuted: isTransient && status !== 503 && status !== 429,
+    mayHaveExecuted: status < 300 || (isTransient && !isThrottled),
   };
+}
+
+function describeSizeLimit(status: number, bodyBytes: number): string {
+  const neededMib = Math.ceil(Math.max(bodyBytes, limits.storeUploadBytesMax) / 2 ** 20);
+  return `an upload of ${formatByteSize(bodyBytes)} exceeds the size limit of the server or its proxy (status ${status}): raise that limit to at least ${neededMib} MiB, in nginx with client_max_body_size ${neededMib}m`;
+}
+
+/** Explains a response without an S3 error code. Only the title of a page is quoted, because the rest may repeat the request. */
+function describeForeignResponse({ body, proxyHost, status }: S3Response): string {
+  const title = /<title>([^<]*)</i.exec(decodeUtf8(body))?.[1] ?? '';
+  const response = `status ${status}${quoteMessage(title)}`;
+  if (status !== 401 && status !== 403)
+    return `the response (${response}) is not from an S3 server: correct AWS_ENDPOINT_URL`;
+  return proxyHost === undefined
+    ? `a proxy or firewall in front of the store denied the request (${response}): allow this machine's requests there`
+    : `the proxy ${proxyHost}, or one behind it, denied the request (${response}): allow the store there, or add it to NO_PROXY`;
 }
 
 const quoteMessage = (message: string): string => {
@@ -113,32 +152,35 @@ const quoteMessage = (message: string): string => {
   return words === '' ? '' : `, "${words.slice(0, 200)}"`;
 };
 
-const notSentCodes = /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH)$/;
-const tlsCodes = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS|ERR_SSL|^EPROTO$/;
+const certificateCodes = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
+const tlsCodes = /^(?:ERR_TLS|ERR_SSL|EPROTO$)/;
 
-/** Classifies an attempt that received no complete response. */
-export function classifyNetworkError(error: unknown): S3Failure {
+/** Classifies an attempt that received no complete response. `isConnected`: the request had a connection. */
+export function classifyNetworkError(error: unknown, isConnected: boolean): S3Failure {
   const { code, message } = rootCause(error);
   const via = error instanceof ProxyFailure ? ` through the proxy ${error.proxyHost}` : '';
   if (error instanceof ProxyFailure && error.status !== null) {
     const isTransient = isTransientStatus(error.status);
     return {
       code: isTransient ? 'ERR_STORE_UNREACHABLE' : 'ERR_STORE_REFUSED',
-      message: `no connection${via}, which responded with status ${error.status}: check HTTPS_PROXY, HTTP_PROXY and NO_PROXY`,
+      message: `no connection${via}, which responded with status ${error.status}: ${error.status === 403 ? 'allow the store there, or add it to NO_PROXY' : 'check HTTPS_PROXY, HTTP_PROXY and NO_PROXY'}`,
       cause: error,
       isTransient,
       mayHaveExecuted: false,
     };
   }
-  const isRefused = tlsCodes.test(code);
+  const isUntrusted = certificateCodes.test(code);
+  // A failed handshake is retried, because a damaged one looks like that with a server without TLS.
+  const isRefused = isUntrusted || (!isConnected && tlsCodes.test(code));
   return {
     code: isRefused ? 'ERR_STORE_REFUSED' : 'ERR_STORE_UNREACHABLE',
     message: isRefused
       ? `TLS connection failed${via}: ${code}; set AWS_CA_BUNDLE or NODE_EXTRA_CA_CERTS to the server's CA certificate, or correct AWS_ENDPOINT_URL`
       : `no response${via}: ${code || message}; check the server and the network`,
     cause: error,
-    isTransient: !isRefused,
-    mayHaveExecuted: !isRefused && !notSentCodes.test(code),
+    isTransient: !isUntrusted,
+    mayHaveExecuted: isConnected,
+    isConnectionLost: isConnected,
   };
 }
 

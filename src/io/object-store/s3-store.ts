@@ -1,15 +1,22 @@
-import { ClusterError, compareText, decodeUtf8, limits, sameBytes } from '../../base/index.ts';
+import {
+  ClusterError,
+  compareText,
+  decodeUtf8,
+  limits,
+  rethrowAsPartial,
+  sameBytes,
+} from '../../base/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
 import { type Bucket, formatBucketUrl } from './bucket.ts';
 import { isObjectName } from './names.ts';
-import type { S3Client } from './s3-client.ts';
-import type { S3Response } from './s3-failure.ts';
+import type { S3Client, S3Result } from './s3-client.ts';
 import { storeRefusedError, storeUnreachableError } from './store-errors.ts';
 import { findText, parseXml, type XmlElement } from './xml.ts';
 
 /** An object store in a bucket of S3 or a compatible server. */
 export class S3Store implements ObjectStore {
   readonly name: string;
+  readonly mayLimitUploads = true;
   readonly #prefix: string;
   readonly #client: S3Client;
   readonly #keysPerPage: number;
@@ -29,7 +36,7 @@ export class S3Store implements ObjectStore {
   }
 
   async createIfAbsent(name: string, body: Uint8Array): Promise<boolean> {
-    let response: S3Response;
+    let response: S3Result;
     try {
       response = await this.#client.request({
         method: 'PUT',
@@ -50,7 +57,11 @@ export class S3Store implements ObjectStore {
     }
     if (response.code !== 'PreconditionFailed') return true;
     // The existing object may be our own, if the response to an earlier attempt was lost.
-    const found = await this.read(name);
+    const found = await this.read(name).catch((error: unknown) => {
+      throw response.mayBeRepeated && error instanceof ClusterError
+        ? unknownClaimError(name, error)
+        : error;
+    });
     return found !== null && sameBytes(found, body);
   }
 
@@ -63,8 +74,7 @@ export class S3Store implements ObjectStore {
     const found = await this.read(name).catch(() => null);
     if (found !== null) return sameBytes(found, body);
     // A request that is still in flight may be executed later.
-    const message = `Cannot determine whether "${name}" was claimed: ${cause.message}`;
-    throw new ClusterError('ERR_OUTCOME_UNKNOWN', message, { cause });
+    throw unknownClaimError(name, cause);
   }
 
   /** Sends an upload with a wrong checksum, which a server rejects after it has checked the permissions. */
@@ -194,7 +204,8 @@ export class S3Store implements ObjectStore {
           expectedErrorCodes: ['NoSuchKey'],
         });
     };
-    await Promise.all(Array.from({ length: limits.storeDeletesMax }, worker));
+    const done = Promise.all(Array.from({ length: limits.storeDeletesMax }, worker));
+    await (names.length > 1 ? done.catch(rethrowAsPartial) : done);
   }
 
   async nowMs(): Promise<number> {
@@ -204,6 +215,13 @@ export class S3Store implements ObjectStore {
     return Number.isNaN(dateMs) ? Date.now() : dateMs;
   }
 }
+
+const unknownClaimError = (name: string, cause: ClusterError): ClusterError =>
+  new ClusterError(
+    'ERR_OUTCOME_UNKNOWN',
+    `Cannot determine whether "${name}" was claimed: ${cause.message}`,
+    { cause },
+  );
 
 /**
  * Yields the objects of a page that match `prefix`, with `root` removed from their names. SeaweedFS

@@ -2,7 +2,7 @@
 import { concatBytes, limits } from '../../base/index.ts';
 import type { HttpHeaders, HttpResponse } from './http.ts';
 
-const uploadChunkBytes = 65_536;
+export const uploadChunkBytes = 65_536;
 
 /** Aborts one attempt of a request once it has made no progress for `idleTimeoutMs`. */
 export class ProgressWatchdog {

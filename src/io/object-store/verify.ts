@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sameBytes, utf8 } from '../../base/index.ts';
+import { limits, sameBytes, utf8 } from '../../base/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
 import { storeRefusedError } from './store-errors.ts';
 
@@ -8,13 +8,15 @@ import { storeRefusedError } from './store-errors.ts';
 const listAttempts = 5;
 
 /**
- * Writes an object, reads it back and finds it by listing, as a restore would.
+ * Writes an object, reads it back and finds it by listing, as a restore would. A server is also sent
+ * an object of the largest size.
  *
  * @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE
  */
 export async function verifyStore(store: ObjectStore, retryMs = 500): Promise<void> {
   const name = `probe/${randomUUID()}`;
   const body = utf8(name);
+  const written = [name];
   try {
     await store.create(name, body);
     const found = await store.read(name);
@@ -29,9 +31,13 @@ export async function verifyStore(store: ObjectStore, retryMs = 500): Promise<vo
         );
       await sleep(retryMs);
     }
+    if (store.mayLimitUploads) {
+      written.push(`${name}-large`);
+      await store.create(`${name}-large`, new Uint8Array(limits.storeUploadBytesMax));
+    }
   } finally {
     // Permission to delete is optional.
-    await store.remove([name]).catch(() => {});
+    await store.remove(written).catch(() => {});
   }
 }
 

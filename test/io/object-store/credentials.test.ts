@@ -54,6 +54,41 @@ describe('credentials', () => {
     expect(await find({ AWS_PROFILE: 'backup' })).toMatchObject({ accessKeyId: 'AK2' });
   });
 
+  test.each([
+    'aws_access_key_id: OWN\naws_secret_access_key : S',
+    'AWS_ACCESS_KEY_ID = OWN\nAWS_SECRET_ACCESS_KEY = S',
+    '  output =\n  aws_access_key_id = OWN\n  aws_secret_access_key = S',
+    '\ts3 =\n\t\taddressing_style = path\n\taws_access_key_id = OWN\n\taws_secret_access_key = S',
+    `region = x\n[DEFAULT]\n${own}`,
+    `role_arn =\nnot a setting\n${own}`,
+    `${own}[other\n${keyLines('OTHER')}`,
+  ])('come from the profile %j', async (text) => {
+    write('credentials', `[default]# mine\n${text}`);
+    expect(await find()).toMatchObject({ accessKeyId: 'OWN', secretAccessKey: 'S' });
+  });
+
+  test('come from the profile of AWS_PROFILE, or else of AWS_DEFAULT_PROFILE', async () => {
+    write('config', `[profile  "my own"]\n${own}[profile b]\n${keyLines('B')}`);
+    const env = { AWS_DEFAULT_PROFILE: 'my own' };
+    expect(await find(env)).toMatchObject({ accessKeyId: 'OWN' });
+    expect(await find({ ...env, AWS_PROFILE: 'b' })).toMatchObject({ accessKeyId: 'B' });
+  });
+
+  test('come from a command that continues on the next line', async () => {
+    const answer = write('answer', credentialsJson({ Version: 1 }));
+    write('config', `[default]\ncredential_process = cat\n  ${answer}\n`);
+    expect(await find()).toMatchObject({ accessKeyId: 'AK' });
+  });
+
+  test("come from the STS endpoint of AWS_DEFAULT_PROFILE's profile", async () => {
+    server.answers.set('POST /', stsResponse('AssumeRole', 'ROLE'));
+    const role = `role_arn: r\nsource_profile: b\nendpoint_url: ${server.endpoint}\nuse_fips_endpoint: true`;
+    write('config', `[profile a]\n${role}\n[profile b]\n${own}`);
+    // The proxy keeps a request for AWS on this machine.
+    const env = { AWS_DEFAULT_PROFILE: 'a', AWS_ENDPOINT_URL: '', https_proxy: server.endpoint };
+    expect(await find(env)).toMatchObject({ accessKeyId: 'ROLE' });
+  });
+
   test.each(Object.keys(sources))('come from %s, whose 503 is temporary', async (name) => {
     const { env, key = 'OWN', request } = sources[name](fixture);
     const fetcher = await createFetcher(env);
@@ -136,7 +171,10 @@ describe('credentials', () => {
   });
 
   test('come from instance metadata, requested with a session token, unless it is disabled', async () => {
-    write('config', '[profile plain]\nregion = x\n');
+    write(
+      'config',
+      `[profile plain]\nregion = x\noutput =\n[profile other]\naws_access_key_id =\n`,
+    );
     const disabled = { AWS_EC2_METADATA_DISABLED: 'true' };
     await expect(find(disabled)).rejects.toMatchObject(refusal('no S3 credentials found'));
     expect(server.asked).toEqual([]);
@@ -179,12 +217,19 @@ describe("the machine's role does not replace", () => {
     [{ AWS_WEB_IDENTITY_TOKEN_FILE: '/token' }, 'AWS_ROLE_ARN is missing'],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'role' }, 'must be a URL'],
     [{ AWS_PROFILE: 'typo' }, 'the profile "typo": it is not in ~/config or ~/credentials'],
+    [{ AWS_DEFAULT_PROFILE: 'typo' }, 'correct or unset AWS_DEFAULT_PROFILE'],
     [{ AWS_PROFILE: 'constructor' }, 'the profile "constructor": it is not in'],
   ])('the variables %j', expectRefusal);
 
   test.each([
     ['aws_access_key_id = AK\naws_secret_key = SK', 'aws_secret_access_key is missing'],
     ['aws_access_key_id = AK\naws_secret_access_key =', 'aws_secret_access_key is missing'],
+    ['aws_access_key_id =\naws_secret_access_key =', 'its "aws_access_key_id" is empty'],
+    ['credential_process =', 'its "credential_process" is empty'],
+    ['role_arn =', 'its "role_arn" is empty'],
+    ['output =\n  aws_access_key_id = AK', '"aws_access_key_id" is indented below a setting'],
+    ['export AWS_ACCESS_KEY_ID=AK', 'it has "aws_access_key_id"'],
+    ['aws_access_key_id AK', '~/config (line 2 is neither'],
     ['access_key = AK\nsecret_key = SK', 'it has "access_key"'],
     ['credentials_process = x', 'it has "credentials_process"'],
     ['source_profile = base', 'it has "source_profile"'],
@@ -208,6 +253,11 @@ describe("the machine's role does not replace", () => {
   ])('the profile %j', async (text, message) => {
     write('config', `[default]\n${text}`);
     await expectRefusal({}, message);
+  });
+
+  test('keys without a profile', async () => {
+    write('credentials', own);
+    await expectRefusal({}, '~/credentials (line 1 is neither');
   });
 
   test('a file that cannot be read', async () => {
@@ -382,6 +432,44 @@ describe('the S3 endpoint', () => {
       /^(?!.*SECRET)/,
     );
   });
+
+  const fips = { AWS_USE_FIPS_ENDPOINT: 'true' };
+  const dualStack = { AWS_USE_DUALSTACK_ENDPOINT: 'TRUE' };
+  const ignoring = 'endpoint_url = http://own\nignore_configured_endpoint_urls = true';
+
+  test.each([
+    [{ AWS_REGION: 'eusc-de-east-1' }, '', 'b.s3.eusc-de-east-1.amazonaws.eu'],
+    [{ AWS_REGION: 'us-isob-east-1' }, '', 'b.s3.us-isob-east-1.sc2s.sgov.gov'],
+    [{ AWS_REGION: 'eu-new-9' }, '', 'b.s3.eu-new-9.amazonaws.com'],
+    [fips, 'region = us-gov-west-1', 'b.s3-fips.us-gov-west-1.amazonaws.com'],
+    [dualStack, '', 'b.s3.dualstack.us-east-1.amazonaws.com'],
+    [dualStack, 'use_fips_endpoint = true', 'b.s3-fips.dualstack.us-east-1.amazonaws.com'],
+    [{}, 's3 =\n  use_dualstack_endpoint = true', 'b.s3.dualstack.us-east-1.amazonaws.com'],
+    [
+      { AWS_USE_FIPS_ENDPOINT: 'false' },
+      'use_fips_endpoint = true',
+      'b.s3.us-east-1.amazonaws.com',
+    ],
+    [{ ...fips, ...dualStack }, 'endpoint_url = http://own', 'own'],
+    [{}, ignoring, 'b.s3.us-east-1.amazonaws.com'],
+    [{ AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'false' }, ignoring, 'own'],
+    [
+      { AWS_DEFAULT_PROFILE: 'a' },
+      '[profile a]\nregion: eu-west-1',
+      'b.s3.eu-west-1.amazonaws.com',
+    ],
+  ])('with %j and the profile %j is %s', async (env, profile, host) => {
+    write('config', `[default]\n${profile}`);
+    expect(new URL(await url('s3://b', env)).host).toBe(host);
+  });
+
+  test.each([
+    [{ AWS_USE_FIPS_ENDPOINT: '1' }, '"1" of AWS_USE_FIPS_ENDPOINT: use true or false'],
+    [{ ...fips, AWS_REGION: 'cn-north-1' }, 'has no FIPS endpoint'],
+    [{ AWS_REGION: 'a.test/' }, 'Invalid region'],
+  ])('cannot be selected with %j', (env, message) =>
+    expect(url('s3://b', env)).rejects.toThrow(message),
+  );
 
   test('can be set in a profile', async () => {
     write(

@@ -29,7 +29,7 @@ export async function fetchContainerRole(
   if (/[^ -~]/.test(token ?? ''))
     throw refusal(source, 'the authorization token has an invalid character');
   const { status, body } = await get(url, token, timeoutMs).catch((error: unknown) => {
-    const { isTransient, message } = classifyNetworkError(error);
+    const { isTransient, message } = classifyNetworkError(error, false);
     throw (isTransient ? outage : refusal)(source, message);
   });
   if (status !== 200)

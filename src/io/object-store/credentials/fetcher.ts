@@ -1,7 +1,7 @@
 // Fetches credentials from one source. A failure never leads to another source.
 
 import type { Send } from '../http.ts';
-import { findUnreadableFiles, readSections } from '../profile.ts';
+import { readAwsFiles } from '../profile.ts';
 import { storeRefusedError } from '../store-errors.ts';
 import { fetchContainerRole } from './container.ts';
 import { fetchInstanceRole } from './instance.ts';
@@ -24,10 +24,10 @@ export class CredentialFetcher {
 
   /** @throws ERR_STORE_REFUSED, ERR_STORE_UNREACHABLE */
   async fetch(): Promise<Credentials> {
+    const { problems: unreadable, sections } = await readAwsFiles();
     // An operator may edit the profile, as to rotate its keys. If it vanishes, its last settings apply.
-    this.#source = chooseUserSource(process.env, await readSections()) ?? this.#source;
+    this.#source = chooseUserSource(process.env, sections) ?? this.#source;
     if (this.#source !== null) return this.#fetchFrom(this.#source);
-    const unreadable = await findUnreadableFiles();
     const problems = unreadable.map(({ path, reason }) => `cannot read ${path} (${reason})`);
     if (unreadable.some(({ isOptional }) => !isOptional))
       throw refusal("AWS's files", `${problems.join('; ')}; correct or remove the file`);

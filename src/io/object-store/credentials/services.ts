@@ -7,8 +7,9 @@ import {
 } from '@aws-sdk/nested-clients/sts';
 import { FetchHttpHandler } from '@smithy/fetch-http-handler';
 import { ClusterError, errorMessage, limits } from '../../../base/index.ts';
+import { readEndpointSettings } from '../endpoint.ts';
 import { readResponseBody, type Send } from '../http.ts';
-import { expandHome } from '../profile.ts';
+import { expandHome, readProfile } from '../profile.ts';
 import { classifyNetworkError, isTransientStatus } from '../s3-failure.ts';
 import type { Source } from './sources.ts';
 import { readTokenFile } from './token-file.ts';
@@ -34,17 +35,18 @@ export class CredentialServices {
     this.#timeoutMs = timeoutMs;
   }
 
-  assumeRole(source: SourceOf<'role'>, base: Credentials): Promise<Identity> {
-    const { external_id: externalId, duration_seconds: duration = '3600' } = source.settings;
+  async assumeRole(source: SourceOf<'role'>, base: Credentials): Promise<Identity> {
+    const { external_id: externalId, duration_seconds: duration } = source.settings;
     const { accessKeyId, secretAccessKey, sessionToken } = base;
+    const sts = await this.#readStsConfig();
     // An assumer retains its first credentials, so each call needs a new one.
     return this.#call(source.name, (config) =>
-      getDefaultRoleAssumer({ ...config, region: this.#region })(
+      getDefaultRoleAssumer({ ...config, ...sts })(
         { accessKeyId, secretAccessKey, sessionToken },
         {
           ...toRoleParameters(source),
-          ExternalId: externalId,
-          DurationSeconds: Number.parseInt(duration, 10),
+          ExternalId: externalId || undefined,
+          DurationSeconds: Number.parseInt(duration || '3600', 10),
         },
       ),
     );
@@ -52,20 +54,38 @@ export class CredentialServices {
 
   async assumeRoleWithWebIdentity(source: SourceOf<'webIdentity'>): Promise<Identity> {
     const token = await readTokenFile(source.name, source.tokenFile);
+    const sts = await this.#readStsConfig();
     return this.#call(source.name, (config) =>
-      getDefaultRoleAssumerWithWebIdentity({ ...config, region: this.#region })({
+      getDefaultRoleAssumerWithWebIdentity({ ...config, ...sts })({
         ...toRoleParameters(source),
         WebIdentityToken: token,
       }),
     );
   }
 
+  /** The SDK would look for these settings without `AWS_DEFAULT_PROFILE`, and with its own parser. */
+  async #readStsConfig() {
+    const settings = readEndpointSettings('sts', process.env, await readProfile());
+    return {
+      region: this.#region,
+      ...(settings.endpoint !== null && { endpoint: settings.endpoint }),
+      ignoreConfiguredEndpointUrls: true,
+      useFipsEndpoint: settings.usesFips,
+      useDualstackEndpoint: settings.usesDualStack,
+    };
+  }
+
   useLogin({ kind, name, profile }: SourceOf<'sso' | 'login'>): Promise<Identity> {
     const createProvider = kind === 'sso' ? fromSSO : fromLoginCredentials;
     // The SDK does not expand `~` when it looks for an `sso-session`.
     const configFilepath = expandHome(process.env['AWS_CONFIG_FILE'] || '~/.aws/config');
-    return this.#call(name, (clientConfig) =>
-      createProvider({ profile, clientConfig, configFilepath, ignoreCache: true })(),
+    return this.#call(name, (config) =>
+      createProvider({
+        profile,
+        clientConfig: { ...config, profile },
+        configFilepath,
+        ignoreCache: true,
+      })(),
     );
   }
 
@@ -90,6 +110,7 @@ export class CredentialServices {
     const record = ({ reason, isTransient }: RequestFailure): void => {
       this.#failure = { reason, isTransient, atMs: performance.now() };
     };
+    let isConnected = false;
     try {
       const body = request.body && (await request.bytes());
       const response = await this.#send(new URL(url), {
@@ -100,6 +121,9 @@ export class CredentialServices {
         },
         ...(body && { body: [body] }),
         signal,
+        onConnected: () => {
+          isConnected = true;
+        },
       });
       const { status } = response;
       const bytes = await readResponseBody(response, limits.storeResponseBytesMax);
@@ -111,7 +135,8 @@ export class CredentialServices {
         headers: response.headers,
       });
     } catch (error) {
-      const { code, message } = error instanceof ClusterError ? error : classifyNetworkError(error);
+      const { code, message } =
+        error instanceof ClusterError ? error : classifyNetworkError(error, isConnected);
       record({ reason: `${host}: ${message}`, isTransient: code === 'ERR_STORE_UNREACHABLE' });
       throw error;
     }

@@ -2,7 +2,12 @@
 // Incomplete settings are an error, because the next source would be another identity.
 import { showFileName, trimBlanks } from '../../../base/index.ts';
 import type { Env } from '../env.ts';
-import type { AwsProfile, AwsSections } from '../profile.ts';
+import {
+  type AwsProfile,
+  type AwsSections,
+  findProfileVariable,
+  getProfileName,
+} from '../profile.ts';
 import { type Identity, refusal } from './values.ts';
 
 type Role = { readonly roleArn: string; readonly sessionName: string | undefined };
@@ -22,15 +27,16 @@ export const instance: Source = { kind: 'instance', name: "the instance's role" 
 
 /** Returns the source that the keys in the environment or the profile name, or `null`. @throws ERR_STORE_REFUSED */
 export function chooseUserSource(env: Env, sections: AwsSections): Source | null {
-  const name = env['AWS_PROFILE'] || 'default';
+  const name = getProfileName(env);
   const profile = sections[name];
   const keys = chooseEnvironment(env);
   const usesKeysForRole = profile?.['role_arn'] && profile['credential_source'] === 'Environment';
   if (keys !== null && !usesKeysForRole) return keys;
-  if (env['AWS_PROFILE'] && profile === undefined)
+  const variable = findProfileVariable(env);
+  if (variable !== undefined && profile === undefined)
     throw refusal(
       `the profile "${name}"`,
-      `it is not in ${showFileName(env['AWS_CONFIG_FILE'] || '~/.aws/config')} or ${showFileName(env['AWS_SHARED_CREDENTIALS_FILE'] || '~/.aws/credentials')}; correct or unset AWS_PROFILE`,
+      `it is not in ${showFileName(env['AWS_CONFIG_FILE'] || '~/.aws/config')} or ${showFileName(env['AWS_SHARED_CREDENTIALS_FILE'] || '~/.aws/credentials')}; correct or unset ${variable}`,
     );
   return chooseFromProfile(env, sections, name, []);
 }
@@ -89,7 +95,7 @@ function chooseFromProfile(
   // As in AWS's tools, a source profile with keys ends the chain even if it has a role.
   if (chain.length > 0 && settings['aws_access_key_id'])
     return chooseKeys(name, settings, profileKeys);
-  if (roleArn === undefined) return chooseWithoutRole(env, sections, profile);
+  if (!roleArn) return chooseWithoutRole(env, sections, profile);
   if (chain.includes(profile))
     throw refusal(name, `source_profile forms a loop: ${[...chain, profile].join(', ')}`);
   const role = { name, roleArn, sessionName: settings['role_session_name'] };
@@ -113,9 +119,9 @@ function chooseFromProfile(
   throw refusal(name, `its source_profile "${from}" ${problem}; correct it`);
 }
 
-/** Matches the settings of a source, also in most misspellings. */
+/** Matches the settings of a source, also in most misspellings, and after another word or a parent. */
 const credentialSetting =
-  /^(?:aws_)?(?:access_?key|secret)|^(?:credentials?_pro|role_?arn|source_profile|web_identity)/i;
+  /\b(?:(?:aws_)?(?:access_?key|secret)|credentials?_(?:pro|sou)|role_?arn|source_profile|web_identity|login_session)\w*/;
 
 function chooseWithoutRole(env: Env, sections: AwsSections, profile: string): Source | null {
   const settings = sections[profile] ?? {};
@@ -132,13 +138,18 @@ function chooseWithoutRole(env: Env, sections: AwsSections, profile: string): So
   if (settings['login_session']) return { kind: 'login', name, profile };
   const provider = settings['credential_source'];
   if (provider) return chooseNamed(env, name, provider);
-  // A line that lacks its equals sign may have a secret in its key, so only the first word is quoted.
   const stray = Object.keys(settings).find((key) => credentialSetting.test(key));
   if (stray === undefined) return null;
-  throw refusal(
-    name,
-    `it has "${/^\w+/.exec(stray)?.[0]}", but no aws_access_key_id, credential_process or role_arn; correct or remove the setting`,
-  );
+  throw refusal(name, describeStraySetting(stray, settings[stray]));
+}
+
+function describeStraySetting(key: string, value: string | undefined): string {
+  // A line that lacks its equals sign may have a secret in its key, so only one word is quoted.
+  const word = credentialSetting.exec(key)?.[0];
+  if (key.endsWith(`.${word}`))
+    return `its "${word}" is indented below a setting without a value; remove the indentation`;
+  if (key === word && value === '') return `its "${word}" is empty; give it a value, or remove it`;
+  return `it has "${word}", but no aws_access_key_id, credential_process or role_arn; correct or remove the setting`;
 }
 
 /** Resolves the `credential_source` of the profile that `name` describes. */
