@@ -56,6 +56,8 @@ export const backupLimits = {
    * Partial files that a crashed process left in a backup directory are deleted after this long.
    */
   storePartialFileAgeMs: 86_400_000,
+  /** Members that differ in `--backup-keep` for this long raise an alarm. A rolling restart takes less. */
+  backupKeepDiffersMs: 1_800_000,
   /** The uncompressed size of one backup object. Larger data is split into several objects. */
   backupObjectBytesMax: 64 * mib,
   /**

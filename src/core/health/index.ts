@@ -5,6 +5,7 @@
 export type { Alarm, AlarmListener, RaisedAlarm } from './alarms.ts';
 export { Alarms, isWarning } from './alarms.ts';
 export { type BackupCondition, evaluateBackup } from './backup.ts';
+export { checkBackupKeep, formatBackupKeep, parseBackupKeep } from './backup-keep.ts';
 export type {
   ClusterAlarm,
   ClusterEvaluation,

@@ -38,6 +38,7 @@ export { PathFilter } from './path-filter.ts';
 export {
   accessDirectory,
   awaitsSeedsName,
+  backupKeepName,
   bootDirectory,
   bootFile,
   clusterNameFile,

@@ -22,8 +22,8 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
  * - /ctl/err: why the last operation was rejected
  *
  * Writes to slots and quotas are validated, and only key requests can write below /ctl/keys. As in the
- * original doozerd, clients may write the other files, of which only /ctl/epoch, /ctl/roster and
- * `awaits-seeds` affect behaviour.
+ * original doozerd, clients may write the other files, of which only /ctl/epoch, /ctl/roster,
+ * `awaits-seeds` and `backup-keep` affect behaviour.
  */
 
 export const controlDirectory: Path = path('/ctl');
@@ -63,6 +63,9 @@ export const keySpaceFile = (space: string): Path => joinPath(keysDirectory, spa
 
 /** The file in /ctl/node/ID with which the first voter of an epoch waits for the other seeds. */
 export const awaitsSeedsName = 'awaits-seeds';
+
+/** The file in /ctl/node/ID with the `--backup-keep` of a member that has a backup. */
+export const backupKeepName = 'backup-keep';
 
 /** Returns true for a file directly in /ctl/cal. */
 export const isSlot = (file: Path): boolean => parentPath(file) === slotsDirectory;

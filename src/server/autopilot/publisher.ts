@@ -1,5 +1,10 @@
 import { isVoter, noLease, sameBytes, utf8 } from '../../base/index.ts';
-import { awaitsSeedsName, nameServiceFile, nodeFile } from '../../core/paths/index.ts';
+import {
+  awaitsSeedsName,
+  backupKeepName,
+  nameServiceFile,
+  nodeFile,
+} from '../../core/paths/index.ts';
 import { type Command, fileAt } from '../../core/tree/index.ts';
 import { repeat } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
@@ -41,6 +46,8 @@ export type PublisherDeps = {
   readonly version: string;
   readonly memory?: NodeQuotas | undefined;
   readonly etcdListing?: EtcdListing;
+  /** Absent if the node has no backup. */
+  readonly backupKeep?: string | undefined;
 };
 
 type NamedBody = { readonly name: string; readonly body: Uint8Array };
@@ -54,8 +61,8 @@ const initialCheckMs = 100;
 const steadyCheckMs = 1000;
 
 /**
- * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, the quotas and `etcd`
- * once it is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
+ * Publishes this node's files under /ctl/node/ID: `addr`, `hostname`, `version`, the quotas, `backup-keep` and
+ * `etcd` once it is a member, and `writable` while it is a voter. Like the legacy doozerd, it also writes
  * `applied` at a fixed interval (the pulse), but only if something other than `applied` files has
  * changed since the last write, so that an idle cluster writes nothing.
  */
@@ -124,13 +131,14 @@ export class NodeFilePublisher {
   }
 
   /**
-   * Deletes `writable` after a demotion, `etcd` and `disk-quota` after a restart without them, and
-   * `awaits-seeds` once the seeds have joined. Returns false if there is nothing to delete.
+   * Deletes `writable` after a demotion, `etcd`, `disk-quota` and `backup-keep` after a restart without them,
+   * and `awaits-seeds` once the seeds have joined. Returns false if there is nothing to delete.
    */
   #deleteObsoleteFiles({ id, missingVoterCount, raft }: NodeStatus): boolean {
     if (missingVoterCount === 0 && this.#deleteFile(id, awaitsSeedsName)) return true;
     if (!isVoter(raft.membership, id) && this.#deleteFile(id, 'writable')) return true;
     if (!this.#deps.memory?.diskQuotaBytes && this.#deleteFile(id, 'disk-quota')) return true;
+    if (!this.#deps.backupKeep && this.#deleteFile(id, backupKeepName)) return true;
     return listEtcdFiles(this.#deps.etcdListing).some(
       ([name, text]) => text === '' && this.#deleteFile(id, name),
     );
@@ -160,7 +168,7 @@ export class NodeFilePublisher {
 
   /** Returns the files that are missing or have different contents. */
   #findOutdatedFiles(status: NodeStatus): NamedBody[] {
-    const { address: configured, hostname, version, node, memory } = this.#deps;
+    const { address: configured, backupKeep, hostname, version, node, memory } = this.#deps;
     const address = this.#address;
     const etcdPeerUrls = this.#deps.etcdListing?.etcdPeerUrls?.map((url) =>
       address === configured ? url : `${url.split('://')[0]}://${address}`,
@@ -175,6 +183,7 @@ export class NodeFilePublisher {
       expected.push({ name: 'quota', body: utf8(String(quotaBytes)) });
     if (memory?.diskQuotaBytes)
       expected.push({ name: 'disk-quota', body: utf8(String(memory.diskQuotaBytes)) });
+    if (backupKeep) expected.push({ name: backupKeepName, body: utf8(backupKeep) });
     for (const [name, text] of listEtcdFiles({ ...this.#deps.etcdListing, etcdPeerUrls }))
       if (text !== '') expected.push({ name, body: utf8(text) });
     if (isVoter(status.raft.membership, status.id)) {

@@ -34,7 +34,7 @@ export { type KnownEpochs, type OwnLog, readKnownEpochs } from './history/known-
 export { findOpenNote, noteMeanings, toNote } from './history/notes.ts';
 export { type BackupKey, parseBackupKey, parseBackupSecret } from './key.ts';
 export { listRecentIncrements } from './log-listing.ts';
-export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
+export { type MaintenanceNode, type MaintenanceRequest, runMaintenance } from './maintenance.ts';
 export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts';
 export {
   checkReadable,

@@ -25,7 +25,7 @@ import { logPrefix } from './names.ts';
 import { NodeView } from './node-view.ts';
 import { AgeCounter, type EpochAges } from './pruning/ages.ts';
 import { prune } from './pruning/prune.ts';
-import type { RetentionPolicy } from './pruning/retention.ts';
+import { combinePolicies, type RetentionPolicy } from './pruning/retention.ts';
 import { isCorrupt } from './seal.ts';
 import { findFirstUploadMs, unlessFuture } from './store-clock.ts';
 import { listEpochs } from './stored-epochs.ts';
@@ -55,8 +55,13 @@ export type MaintenanceRequest = {
   readonly latestCopyAgeMs: number;
 };
 
+export type MaintenanceNode = NodeLog & {
+  /** Returns the current policies of the members, including those that are down. */
+  readonly readRetentionPolicies: () => Promise<readonly RetentionPolicy[]>;
+};
+
 export type MaintenanceDeps = BackupStore & {
-  readonly node: NodeLog;
+  readonly node: MaintenanceNode;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns the wall time in ms since 1970. */
@@ -284,7 +289,8 @@ class MaintenanceRun {
     { epochs, epochObjects, lineage, storeNowMs: nowMs, verifications }: StoreInventory,
     { latestCopyAgeMs, proof }: MaintenanceRequest,
   ): Promise<void> {
-    const { logger, retentionPolicy, wallMs } = this.#deps;
+    const { logger, node, retentionPolicy: own, wallMs } = this.#deps;
+    const retentionPolicy = combinePolicies([own, ...(await node.readRetentionPolicies())]);
     const isSeen =
       proof.latestCopy !== undefined && proof.latestCopy === findLatestPrefix(epochObjects);
     const counter = new AgeCounter(this.#deps, isSeen ? latestCopyAgeMs : 0);

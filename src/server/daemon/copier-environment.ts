@@ -1,7 +1,8 @@
-import { parseLogLevel } from '../../base/index.ts';
+import { decodeUtf8, parseLogLevel } from '../../base/index.ts';
 import { connectFor } from '../../client/connect/routed/index.ts';
 import type { Client } from '../../client/index.ts';
-import { epochFile } from '../../core/paths/index.ts';
+import { parseBackupKeep } from '../../core/health/index.ts';
+import { backupKeepName, epochFile, nodesDirectory } from '../../core/paths/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../io/interfaces/index.ts';
 import {
   getAddressHost,
@@ -9,12 +10,12 @@ import {
   stripHostBrackets,
   systemClock,
 } from '../../io/system/index.ts';
-import type { BackupStore, NodeLog } from '../backup/index.ts';
+import type { BackupStore, MaintenanceNode } from '../backup/index.ts';
 import { openBackupStore } from './backup-store.ts';
 import type { CopierConfig } from './copier-process.ts';
 
 export type CopierEnvironment = BackupStore & {
-  readonly node: NodeLog;
+  readonly node: MaintenanceNode;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly wallMs: () => number;
@@ -41,7 +42,7 @@ export async function createCopierEnvironment(
 function createNodeLog(
   { address, listen, clusterName, secret }: CopierConfig,
   tls: () => TlsTexts | null,
-): NodeLog {
+): MaintenanceNode {
   // The certificate names the advertised host, but the copier connects to the listening address.
   const certifiedHost = stripHostBrackets(getAddressHost(address));
   let client: Promise<Client> | null = null;
@@ -66,6 +67,10 @@ function createNodeLog(
     catchUp: async (options) => (await open()).revision(options),
     readEpochStart: async (options) =>
       Number((await (await open()).get(epochFile, { ...options, local: true }))?.text() ?? 0),
+    readRetentionPolicies: async () => {
+      const files = await (await open()).walk(`${nodesDirectory}/*/${backupKeepName}`).toArray();
+      return files.flatMap(({ body }) => parseBackupKeep(decodeUtf8(body)) ?? []);
+    },
     state: async (options) => (await open()).admin.state(options),
   };
 }

@@ -7,6 +7,7 @@ import {
   must,
   toHostName,
 } from '../../base/index.ts';
+import { formatBackupKeep } from '../../core/health/index.ts';
 import { forwardAbort, onAbort } from '../../io/async/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import {
@@ -546,6 +547,7 @@ class RunningDaemon implements Daemon {
             flush: () => copier.flush(),
             searchValues: createForkedSearch(copier.childSettings),
             copier,
+            keep: formatBackupKeep(backup.keep),
           },
         }),
     };

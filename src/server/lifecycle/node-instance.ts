@@ -154,6 +154,7 @@ export class NodeInstance {
         version,
         memory,
         etcdListing: options,
+        backupKeep: env.backup?.keep,
       }),
     );
     this.#etcdEnabler = options.etcdAdvertisedUrls?.length

@@ -173,6 +173,8 @@ export type InstanceBackup = {
   readonly flush: () => Promise<void>;
   readonly copier: LocalCopier;
   readonly searchValues: ValueSearch;
+  /** The text that the node publishes as its `--backup-keep`. Absent if it never prunes. */
+  readonly keep?: string;
 };
 
 /** The reason with which a node rejects connections during a slow start. */

@@ -9,6 +9,7 @@ function startPublisher(
   letter: string,
   heartbeatIntervalMs = 1000,
   etcdUrl?: string,
+  backupKeep?: string,
 ): NodeFilePublisher {
   const node = cluster.node(letter);
   const named = { address: `${letter}:8046`, hostname: `host-${letter}`, version: '0.1.0' };
@@ -17,6 +18,7 @@ function startPublisher(
     clock: cluster.clock,
     heartbeatIntervalMs,
     etcdListing: { etcdAdvertisedUrls: etcdUrl ? [etcdUrl] : [] },
+    backupKeep,
     ...named,
   });
   it.start();
@@ -84,6 +86,18 @@ test('three idle voters stay at the same revision and log index @slow', async ()
   cluster.start('C');
   startPublisher(cluster, 'C');
   await expectIdle();
+});
+
+test('a node publishes its `backup-keep` until it restarts without a backup', async () => {
+  const cluster = await Cluster.of('AB');
+  for (const keep of ['7d,30d', '1d,2d', undefined]) {
+    const publisher = startPublisher(cluster, 'B', 1000, undefined, keep);
+    await cluster.until(
+      () => cluster.body('A', file('B', 'backup-keep')) === (keep ?? null),
+      `it is ${keep}`,
+    );
+    publisher.stop();
+  }
 });
 
 test('a demoted voter deletes its `writable` file', async () => {

@@ -107,6 +107,7 @@ export class FakeLogCluster {
       },
       catchUp: async () => {},
       readEpochStart: async () => this.epochStart,
+      readRetentionPolicies: async () => [],
       state: async () => ({ pieces: encodeSnapshot(this.state) }),
     };
   }

@@ -1,10 +1,12 @@
 import { expect, test } from 'vitest';
-import { noBytes, createPrng as prngOf } from '../../../src/base/index.ts';
+import { ClusterError, noBytes, createPrng as prngOf } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
 import { listFullCopies } from '../../../src/server/backup/catalogue.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
+import { noVerification, runMaintenance } from '../../../src/server/backup/index.ts';
 import { AgeCounter } from '../../../src/server/backup/pruning/ages.ts';
 import { findPrunable } from '../../../src/server/backup/pruning/retention.ts';
+import { silentLogger } from '../api/rpc/support/silent.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
 test('after pruning, any time in the last week and one state for each of 30 days can be restored @slow', async () => {
@@ -64,6 +66,42 @@ test('after pruning, any time in the last week and one state for each of 30 days
   expect(clock.now()).toBeGreaterThan(45 * dayMs);
   expect(fullCopyNames(store).length).toBeLessThan(45);
   expect(incrementNames(store).length).toBeLessThan(300);
+});
+
+test("prunes by each period's longest value among the members, and not while those are unknown", async () => {
+  const { backupStore, clock, copied, fakeCluster, store } = await createBackupFixture();
+  const run = (readRetentionPolicies) =>
+    runMaintenance(
+      {
+        ...backupStore,
+        clock,
+        logger: silentLogger,
+        node: { ...fakeCluster.node(), readRetentionPolicies },
+        retentionPolicy: { everyMs: hourMs, dailyMs: hourMs },
+        wallMs: () => fakeCluster.wallFrom + clock.now(),
+      },
+      { mayWork: true, isCopying: false, proof: noVerification, latestCopyAgeMs: 0 },
+    );
+  const maintain = (read) => Promise.all([run(read), clock.advance(5000)]);
+  const members =
+    (...days) =>
+    async () =>
+      days.map(([every, daily]) => ({ everyMs: every * dayMs, dailyMs: daily * dayMs }));
+  for (let day = 0; day < 8; day++) {
+    await copied(1);
+    clock.jump(dayMs + hourMs);
+    await maintain(members([30, 30]));
+  }
+  const count = () => [incrementNames(store).length, fullCopyNames(store).length];
+  await maintain(members([30, 30]));
+  const [increments, copies] = count();
+  await maintain(() => Promise.reject(new ClusterError('ERR_NO_LEADER', 'no leader')));
+  await maintain(members([1, 1], [30, 30]));
+  expect(count()).toEqual([increments, copies]);
+  await maintain(members([1, 30], [2, 2]));
+  expect(count()).toEqual([expect.toSatisfy((left) => left < increments), copies]);
+  await maintain(members([1, 1]));
+  expect(count()[1]).toBeLessThan(copies);
 });
 
 const log = (firstIndex, lastIndex, dayOf, isFinal = false) => ({

@@ -97,7 +97,7 @@ const toIsoTime = (ms: number | null): string | null =>
 const backupProtocolMin = 6;
 
 /** Problems of the store that need not stop the uploads. */
-const storeAlarms = ['backup-conflict', 'backup-store-low'];
+const storeAlarms = ['backup-conflict', 'backup-keep-differs', 'backup-store-low'];
 
 function findProblems(
   healths: readonly Health[],

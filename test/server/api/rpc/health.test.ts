@@ -1,6 +1,6 @@
 // Operator requests to a node, and the alarms that it raises.
 import { expect, test } from 'vitest';
-import { type LogLevel, nodeId } from '../../../../src/base/index.ts';
+import { type LogLevel, limits, nodeId } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import type { Host } from '../../../../src/io/interfaces/index.ts';
 import { AlarmMonitor } from '../../../../src/server/api/rpc/index.ts';
@@ -129,6 +129,36 @@ test('raises the slot-empty alarm on the leader once a spare has had time to fil
   clock.pass(1000);
   expect(names(host)).toEqual([]);
   monitor.stop();
+});
+
+test('raises backup-keep-differs once a difference has outlasted a rolling restart', () => {
+  const host = new FakeHost();
+  const { node } = new NativeConversation();
+  let nowMs = 0;
+  const monitor = new AlarmMonitor({ node, clock: { now: () => nowMs }, host });
+  node.isLeading = true;
+  const status = node.status();
+  const other = nodeId('PEERPEERPEERPEER');
+  const addresses = new Map([
+    [node.id, 'a:1'],
+    [other, 'b:1'],
+  ]);
+  const membership = { ...status.raft.membership, addresses };
+  node.status = () => ({ ...status, raft: { ...status.raft, membership } });
+  const findAlarmAfter = (text: string, ms: number) => {
+    node.set(`/ctl/node/${other}/backup-keep`, text);
+    monitor.updateAlarms();
+    nowMs += ms;
+    monitor.updateAlarms();
+    return host.alarms.active.find(({ name }) => name === 'backup-keep-differs')?.cause;
+  };
+  node.set(`/ctl/node/${node.id}/backup-keep`, '7d,30d');
+  node.set('/ctl/node/GONEGONEGONEGONE/backup-keep', '1d,1d');
+  const { backupKeepDiffersMs } = limits;
+  expect(findAlarmAfter('2d,36500m', backupKeepDiffersMs - 1)).toBeUndefined();
+  expect(findAlarmAfter('2d,36500m', 1)).toMatch(/a:1 has 7d,30d, b:1 has 2d,36500m$/);
+  expect(findAlarmAfter('7d,30d', backupKeepDiffersMs)).toBeUndefined();
+  expect(findAlarmAfter('for ever', backupKeepDiffersMs)).toBeUndefined();
 });
 
 test('raises disk-slow only after syncs have been slow for a while', () => {

@@ -15,6 +15,7 @@ import {
   restore,
   startNextEpoch,
 } from '../../../../src/server/backup/index.ts';
+import { createCopierEnvironment } from '../../../../src/server/daemon/copier-environment.ts';
 import { CopierProcess } from '../../../../src/server/daemon/copier-process.ts';
 import { forkMaintenance } from '../../../../src/server/daemon/maintenance-process.ts';
 import { createForkedSearch } from '../../../../src/server/daemon/search-process.ts';
@@ -55,6 +56,23 @@ test('the copier connects to the listening address although the certificate name
     async () => (await findCluster(backupStore, null)) !== null,
     'the cluster is in the store',
   );
+});
+
+test('a maintenance run learns the retention that a member has published', async () => {
+  const { backup } = await createStore('store');
+  const keep = { everyMs: 90 * 60_000 + 1, dailyMs: 400 * dayMs };
+  const { address } = await nodes.start('a', { backup: { ...backup, keep }, minVoters: 1 });
+  const config = {
+    backup,
+    address,
+    listen: address,
+    clusterName: 'test',
+    secret: '',
+    logLevel: 'error',
+    dataDirectory: null,
+  };
+  const { node } = await createCopierEnvironment(config, () => null);
+  await expect.poll(() => node.readRetentionPolicies()).toEqual([keep]);
 });
 
 test("a node reports its backup's state, its errors, and that its cluster was replaced", async () => {

@@ -1,12 +1,20 @@
 import {
   type Advice,
   anyIndex,
+  decodeUtf8,
   getAdvice,
   isMismatch,
   isVoter,
   limits,
 } from '../../../../base/index.ts';
-import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
+import {
+  checkBackupKeep,
+  checkMirror,
+  clusterAlarmNames,
+  type RaisedAlarm,
+} from '../../../../core/health/index.ts';
+import { backupKeepName, nodeFile } from '../../../../core/paths/index.ts';
+import { fileAt, type TreeState } from '../../../../core/tree/index.ts';
 import { repeat } from '../../../../io/async/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
@@ -35,6 +43,7 @@ export const nodeAlarmNames = [
   ...capacityAlarmNames,
   ...clientPressureAlarmNames,
   ...directoryQuotaAlarmNames,
+  'backup-keep-differs',
   'condemned',
   'disk-full',
   'disk-slow',
@@ -111,6 +120,7 @@ export class AlarmMonitor {
       ...checkDigests(status),
       ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, raiseAfterMs: 0 })),
       ...checkKeyBackup(status, host),
+      ...checkMembersBackupKeep(status, state),
       ...checkHeldKeys(status, state).map((alarm) => ({ ...alarm, raiseAfterMs: 0 })),
       ...checkValues(status, getAdvice(host.program)),
       ...checkLocalNode(status, host),
@@ -225,6 +235,18 @@ function checkKeyBackup(status: NodeStatus, { alarms }: Host): readonly AlarmCon
     createCondition('keys-not-backed-up', formatCause(`"${space}"`), next),
     formatCause('a key space'),
   );
+}
+
+/** Only the leader raises this alarm, because every node sees the same difference. */
+function checkMembersBackupKeep({ raft }: NodeStatus, state: TreeState): readonly AlarmCondition[] {
+  if (raft.role !== 'leader') return [];
+  const textByAddress = new Map<string, string>();
+  for (const [id, address] of raft.membership.addresses) {
+    const file = fileAt(state, nodeFile(id, backupKeepName));
+    if (file !== null) textByAddress.set(address, decodeUtf8(file.body));
+  }
+  const alarm = checkBackupKeep(textByAddress);
+  return alarm === null ? [] : [{ ...alarm, raiseAfterMs: limits.backupKeepDiffersMs }];
 }
 
 /** Formats the errors of failed peer connections, which are usually the root cause of the alarm. */
