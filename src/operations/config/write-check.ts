@@ -30,7 +30,6 @@ export async function* checkWrite<File extends { readonly path: string }>(
   client: Client,
   files: readonly File[],
   readBody: ReadBody<File>,
-  _isPatient?: true,
 ): AsyncGenerator<Finding> {
   const splitter = new TransactionSplitter<OfferedFile>();
   for (const file of files.filter(isDocument)) {
@@ -55,7 +54,6 @@ export async function* checkRemoval(
   client: Client,
   paths: readonly string[],
   prefixes: readonly string[],
-  _isPatient?: true,
 ): AsyncGenerator<Finding> {
   const deleted = new Set(await selectFiles(client, paths));
   for (const prefix of prefixes) {

@@ -86,12 +86,10 @@ async function describeEdit(
 export const checkValues = (
   files: readonly { readonly path: string; readonly body: Uint8Array | null }[],
 ): Promise<Objection | null> =>
-  withReader((client) => findFirstObjection(checkWrite(client, files, ({ body }) => body, true)));
+  withReader((client) => findFirstObjection(checkWrite(client, files, ({ body }) => body)));
 
 export const checkDeletion = (path: string): Promise<Objection | null> =>
-  withReader((client) =>
-    findFirstObjection(checkRemoval(client, [path], [directoryPrefix(path)], true)),
-  );
+  withReader((client) => findFirstObjection(checkRemoval(client, [path], [directoryPrefix(path)])));
 
 /** A user can answer a question, so the page also stops for a program that does not respond. */
 export async function findFirstObjection(
@@ -105,7 +103,7 @@ export async function findFirstObjection(
         details: [],
       };
     return {
-      summary: findObjection(finding.survey) ?? '',
+      summary: findObjection(finding.survey) ?? 'a node did not respond',
       details: listSurveyFindings(finding.survey),
     };
   }

@@ -80,7 +80,7 @@ export class Rename {
     if (
       !(await confirm(
         await withReader((client) =>
-          findFirstObjection(checkWrite(client, plan.offered, plan.readOffered, true)),
+          findFirstObjection(checkWrite(client, plan.offered, plan.readOffered)),
         ),
       ))
     )

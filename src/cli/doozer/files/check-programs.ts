@@ -19,8 +19,6 @@ import type { CommandContext } from '../subcommand.ts';
 type CheckOptions = {
   /** Completes "To write it anyway, ". */
   readonly remedy?: string;
-  /** Has no effect, since every check waits. */
-  readonly isPatient?: true;
 };
 
 /**

@@ -68,7 +68,6 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
       context,
       plan.changes,
       ({ past }) => past && plan.bodies.read(past.body),
-      { isPatient: true },
     );
     await checkKubernetesPlan(context, plan, revision);
     if (options.dryRun) {
