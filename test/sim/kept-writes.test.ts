@@ -69,13 +69,13 @@ describe('a reverted voter has formed a quorum with one that was absent', () => 
 
   const variants = [
     {},
-    { isCompacted: true },
     { isRestarted: true },
     { isCompacted: true, isRestarted: true },
     { isCompacted: true, voters: 5 },
   ];
 
-  test.each(pickShare(variants, 3))(
+  // Only the first case meets a snapshot with a contested log, so it is not sampled.
+  test.each([{ isCompacted: true }, ...pickShare(variants, 4)])(
     'the cluster serves one history, and keeps the other (%j)',
     async (options) => {
       const winners = new Set();

@@ -1,6 +1,7 @@
 // The reference model of directory quotas. It keeps no totals, and counts the files each time.
 import { decodeUtf8 } from '../../../src/base/index.ts';
-import { isLeasedForLocks, locateJobRecord } from '../../../src/core/locks/index.ts';
+import { locateJobRecord } from '../../../src/core/locks/index.ts';
+import { expiryBase } from './expiry.ts';
 import type { NaiveFile, NaiveTree } from './tree.ts';
 
 export type QuotaMaximums = {
@@ -65,7 +66,7 @@ function isReserved(tree: NaiveTree, path: string, { body, lease }: NaiveFile): 
   const { jobPrefix = '', kind } = locateJobRecord(path) ?? {};
   const isRecord =
     kind === 'checkpoint' ? tree.fileAt(`${jobPrefix}.layout`) !== null : kind !== undefined;
-  return isRecord || (isLeasedForLocks(path, lease) && /^\/lock\/|\/\d{16}$/.test(path));
+  return isRecord || (lease > 0 && lease < expiryBase && /^\/lock\/|\/\d{16}$/.test(path));
 }
 
 /** Returns true if a quota must refuse the last command. */

@@ -26,7 +26,7 @@ export function parseMessage(text: string): string {
   const message = text.trim();
   // An empty variable would otherwise make the next option, such as --dry-run, the message.
   const problem = /^--?[a-z][\w-]*(=|$)/i.test(message)
-    ? 'it looks like an option, as when a variable is not set; put the text in quotes'
+    ? 'it looks like an option, as when a variable is not set; if it is the message, start it with a word'
     : findPurposeProblem({ ...unstatedPurpose, message });
   if (problem === null) return message;
   throw new CliError(`doozer: invalid --message: ${problem}`, status.usage);

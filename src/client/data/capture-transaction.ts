@@ -59,6 +59,11 @@ export function captureTransaction(
     throw new TypeError(`"${name}" must be an array, as in { ${name}: [...] }`);
   }
   const parts = [...compares, ...ifTrue, ...ifFalse];
+  const stray = parts.findIndex((part) => !isRecord(part));
+  if (stray !== -1)
+    throw new TypeError(
+      `A transaction takes comparisons such as lock.guard and operations such as put(), not a value of the type ${typeof parts[stray]}`,
+    );
   const options = captureOptions(givenOptions, transactRules);
   const sizeBytes = estimateTransactionSize(action, parts);
   const branches = {

@@ -4,7 +4,13 @@ import { BodyReader, put } from '../data/index.ts';
 import { isRetryable } from '../transport/index.ts';
 import { acquireLock, type LockOptions } from './lock.ts';
 import { type Lock, type QueueClient, QueueEntry, waitForEvent } from './queue.ts';
-import { childPath, type QueueFile, type QueueReader, readQueueHead } from './queue-search.ts';
+import {
+  checkOwners,
+  childPath,
+  type QueueFile,
+  type QueueReader,
+  readQueueHead,
+} from './queue-search.ts';
 
 /**
  * The options of `Namespace.campaign`. They are those of a lock, except that the candidate's value is
@@ -90,8 +96,11 @@ export async function getLeader(
   return toLeader((await readQueueHead(client, directory, options)).files);
 }
 
-const toLeader = ([first]: readonly QueueFile[]): Leader | null =>
-  first === undefined ? null : new ElectedLeader(first);
+function toLeader([first]: readonly QueueFile[]): Leader | null {
+  if (first === undefined) return null;
+  checkOwners([first]);
+  return new ElectedLeader(first);
+}
 
 /**
  * Implements `Namespace.observe`. The yielded tokens never decrease. While there is a leader, changes

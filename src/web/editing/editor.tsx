@@ -172,7 +172,7 @@ export class Editor extends Component<EditorProps, EditorState> {
             <p class="message">{expiredNotice} If you create it again, it will never expire.</p>
           )}
           <Diff path={path} before={base.bytes} after={bytes} startsRevealed />
-          {base.lease !== 0 && (
+          {base.lease !== 0 && this.props.card?.file !== null && (
             <p class="dim">
               {isExpiry(base.lease)
                 ? 'The file keeps its expiry.'

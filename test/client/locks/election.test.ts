@@ -105,7 +105,8 @@ describe('an observer', () => {
     const { leading } = await candidate('a');
     const { abort, done, seen } = await observer();
     world.nodes[0]?.cut();
-    world.cluster.set(leading().path, 'a2');
+    const { lease, path } = leading();
+    world.cluster.do({ kind: 'set', path, body: Buffer.from('a2'), guard: -1, lease: lease.id });
     world.cluster.set('/else');
     world.cluster.oldest = world.cluster.revision + 1;
     await settle();

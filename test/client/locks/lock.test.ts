@@ -159,6 +159,19 @@ describe('a lock', () => {
     expect(await acquire(client)).toBeTruthy();
   });
 
+  it('leader does not take a numbered data file for a candidate', async () => {
+    const client = world.client();
+    const { path } = await client.createNumbered('/l/', 'order');
+    await expect(client.leader('/l')).rejects.toThrow(path);
+  });
+
+  it("a transaction rejects a lock's token in place of its guard", async () => {
+    const client = world.client();
+    const { guard, token } = await client.lock('/l');
+    await expect(client.transact({ compares: [token] })).rejects.toThrow('lock.guard');
+    expect((await client.transact({ compares: [guard] })).succeeded).toBe(true);
+  });
+
   it('is not granted if the lease expired during the read', async () => {
     whenNext('walk', () => world.clock.jump(10_000));
     const { outcome } = await readingWaiter();

@@ -109,6 +109,22 @@ describe.each(['cluster', 'directory'])('at the quota of a %s', (kind) => {
   });
 });
 
+test("at the cluster's quota, 1,000 leases may be added to any number", () => {
+  const { driver, fill, run } = createFullTree('cluster');
+  const grant = { kind: 'grant', lengthMs: 5000, window: 0 };
+  for (let i = 0; i < 1500; i++) driver.command(grant);
+  expect([fill(() => grant), run(lock())]).toEqual([1000, 'ok']);
+});
+
+test('below /lock, a file with a lease is a lock, and one with a ttl is data', () => {
+  const { driver, run } = createFullTree('cluster');
+  const { lease } = driver.command({ kind: 'grant', lengthMs: 5000, window: 0 }).reply;
+  expect([run(set('/lock/a', 1, { lease })), run(set('/lock/b', 1, { ttlMs: 9000 }))]).toEqual([
+    'ok',
+    exceeded,
+  ]);
+});
+
 test("under behaviour version 9, a directory's quota has no reserve", () => {
   expect(createFullTree('directory', 9).run(lock())).toBe(exceeded);
 });

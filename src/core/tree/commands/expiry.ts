@@ -85,7 +85,8 @@ export function expireTouchedFiles(draft: Draft, command: Command | Operation, a
     case 'create':
     case 'enqueue': {
       const path = parsePath(sequencePath(command.prefix, draft.revision + 1));
-      return void (path !== null && clearPath(draft, path, at));
+      if (path !== null) clearPath(draft, path, at);
+      return;
     }
     case 'transaction':
       for (const { path } of command.compares) expireIfDue(draft, path, at);

@@ -15,7 +15,7 @@ export const reserveRules = {
   jobRecordBytesMax: 16 * mib,
   /** What a lock counts for its lease. */
   lockLeaseBytes: 1800,
-  /** A client may need a lease before it can write its lock. This many may exist without one. */
+  /** A client may need a lease before it can write its lock. This many may be added without one while a quota is full. */
   bareLeasesMax: 1000,
   /** How much moves may add while a quota is full. */
   moveBytesMax: 8 * mib,
@@ -44,7 +44,7 @@ const checkpoint = /\/checkpoints(?:-\d+)?\/[^/]+$/;
 function classify({ path, valueBytes, lease }: FileShape): 'lock' | 'jobRecord' | null {
   if (valueBytes > reserveRules.valueBytesMax) return null;
   const isLock =
-    lease !== noLease && (path.startsWith('/lock/') || (!isExpiry(lease) && queueEntry.test(path)));
+    lease !== noLease && !isExpiry(lease) && (path.startsWith('/lock/') || queueEntry.test(path));
   const isRecord =
     (path.includes('/.') && jobRecord.test(path)) ||
     (path.includes('/checkpoints') && checkpoint.test(path));

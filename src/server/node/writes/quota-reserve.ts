@@ -22,10 +22,13 @@ const counterBytes = 16;
 export class QuotaReserve {
   /** The lowest size of the data since the first move at a full quota, or `null` before that. */
   #dataBytesBeforeMoves: number | null = null;
+  /** The lowest number of leases without a lock since the first grant at a full quota. */
+  #bareLeaseCountBefore = Number.POSITIVE_INFINITY;
 
   /** Call while the quota has room. */
   reset(): void {
     this.#dataBytesBeforeMoves = null;
+    this.#bareLeaseCountBefore = Number.POSITIVE_INFINITY;
   }
 
   /** Returns how much of the usage may be in the reserve, and so takes no room from other allowances. */
@@ -37,8 +40,12 @@ export class QuotaReserve {
   /** @param usedBytes  the usage of the quota that is full. */
   admits(state: TreeState, command: Command, usedBytes: number): boolean {
     const { leaseBytes, reserved } = state;
-    if (command.kind === 'grant')
-      return countTowardsLimit(state, 'leases') - reserved.lockCount < reserveRules.bareLeasesMax;
+    if (command.kind === 'grant') {
+      // The locks of a shared job have one lease between them.
+      const count = Math.max(0, countTowardsLimit(state, 'leases') - reserved.lockCount);
+      this.#bareLeaseCountBefore = Math.min(this.#bareLeaseCountBefore, count);
+      return count - this.#bareLeaseCountBefore < reserveRules.bareLeasesMax;
+    }
     if (command.kind !== 'transaction') return !addsData(state, command);
     const branches = [command.ifTrue, command.ifFalse].filter((branch) =>
       branch.some((operation) => addsData(state, operation)),

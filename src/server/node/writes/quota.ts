@@ -14,8 +14,8 @@ import {
   etcdGrowthBound,
   type InSession,
   type Operation,
+  overheadBytes,
   replyGrowth,
-  reserveRules,
   type TreeState,
 } from '../../../core/tree/index.ts';
 import { decodeEnvelope } from '../../../protocol/index.ts';
@@ -208,9 +208,11 @@ export class Quota {
   }
 }
 
-/** Omits the leases of locks, which have their own reserve. */
+/** Omits the other leases and the entries of locks in them, which have their own reserve. */
 const getSessionBytes = ({ leaseBytes, leaseCounts, reserved }: TreeState): number =>
-  leaseBytes - Math.min(reserved.lockCount, leaseCounts.leases) * reserveRules.lockLeaseBytes;
+  leaseBytes -
+  leaseCounts.leases * overheadBytes.lease -
+  reserved.lockCount * overheadBytes.leasedFile;
 
 const freeBytes = (state: TreeState, quota: ClusterQuota): number =>
   quota.quotaBytes - quotaUsage(state, quota);
