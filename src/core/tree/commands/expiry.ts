@@ -92,6 +92,9 @@ export function expireTouchedFiles(draft: Draft, command: Command | Operation, a
       for (const { path } of command.compares) expireIfDue(draft, path, at);
       for (const operation of command.ifTrue) expireTouchedFiles(draft, operation, at);
       for (const operation of command.ifFalse) expireTouchedFiles(draft, operation, at);
+      return;
+    default:
+      return;
   }
 }
 

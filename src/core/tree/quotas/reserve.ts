@@ -48,7 +48,7 @@ function classify({ path, valueBytes, lease }: FileShape): 'lock' | 'jobRecord' 
   const isRecord =
     (path.includes('/.') && jobRecord.test(path)) ||
     (path.includes('/checkpoints') && checkpoint.test(path));
-  if (!(isLock || isRecord) || isInEtcd(path as Path)) return null;
+  if (!(isLock || isRecord) || isInEtcd(path)) return null;
   return isLock ? 'lock' : 'jobRecord';
 }
 

@@ -66,14 +66,18 @@ test.each([
   },
 );
 
-test('X2: a write that has waited for the leader misses an expired file, and gets its whole time', async () => {
+test('X2: a write waits until the downtime is known, so it misses an expired file, and gets its whole time', async () => {
   const { cluster } = await createCluster('ABC');
-  await restart(cluster, 'ABC');
-  const writes = [...'ABC'].map((letter) => write(cluster, letter, `/${letter}`, 3000));
-  expect((await settle(cluster, write(cluster, 'B', '/short', 3000, 0))).kind).toBe('applied');
+  await restart(cluster, 'AB', { A: -weeksMs });
+  await cluster.newLeader();
+  const writes = [...'AB'].map((letter) => write(cluster, letter, `/${letter}`, 3000));
+  const creation = write(cluster, 'B', '/short', 3000, 0);
+  await cluster.run(500);
+  cluster.start('C');
+  expect((await settle(cluster, creation)).kind).toBe('applied');
   for (const outcome of writes) await settle(cluster, outcome);
   await cluster.run(2000);
-  expect(cluster.node('A').view().expiringFileCount).toBe(5);
+  expect(cluster.node('A').view().expiringFileCount).toBe(4);
 });
 
 test('X1: two voters that disagree continue from the earlier time, and the third then adds nothing', async () => {
