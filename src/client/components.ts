@@ -2,7 +2,7 @@ import { limits } from '../base/index.ts';
 import { checkDuration, checkLeaseLength, checkString, warnEachTime } from './common/index.ts';
 import type { PrivateFiles } from './config/index.ts';
 import { WatchQueue } from './data/index.ts';
-import type { Calendar } from './jobs/index.ts';
+import { type Calendar, ProcessLeases } from './jobs/index.ts';
 import { ClientLeases, Enqueuer, LockHolders } from './locks/index.ts';
 import {
   Cleanups,
@@ -31,6 +31,7 @@ export type ClientComponents = {
   readonly connectionEvents: ConnectionEvents;
   readonly privateFiles: PrivateFiles | undefined;
   readonly processId: string | undefined;
+  readonly processLeases: ProcessLeases;
   readonly processName: string;
   readonly requests: Requests;
   /** Sends the writes of a lock's holder. `null` for those without a lock's guard. */
@@ -104,6 +105,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     connectionEvents,
     privateFiles: deps.privateFiles,
     processId: deps.processId,
+    processLeases: new ProcessLeases(leases, clock),
     processName: deps.processName ?? 'worker',
     requests,
     sendFenced: null,

@@ -87,6 +87,10 @@ export {
 export type {
   Calendar,
   CheckpointConverter,
+  Job,
+  JobResult,
+  JobState,
+  JobStatus,
   LeaderTask,
   LeadOptions,
   NamedShard,

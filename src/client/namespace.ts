@@ -72,7 +72,7 @@ import {
   type Lease,
   type LeaseOptions,
   type Operation,
-  type PathPrefix,
+  PathPrefix,
   parseCountOptions,
   parseSetOptions,
   parseUnchangedSince,
@@ -107,11 +107,13 @@ import type {
   ShareOptions,
 } from './jobs/index.ts';
 import {
+  type Job,
   jobWatchTerms,
   type LeaderTask,
   type LeadOptions,
   lead,
   once,
+  openJob,
   schedule,
   share,
 } from './jobs/index.ts';
@@ -835,6 +837,24 @@ export class Namespace {
     return once(this.#createJobDeps(), path, work, options);
   }
 
+  /**
+   * Returns the job of `schedule`, `once` or `share` at `path`, in order to see its state, run it by hand or remove it.
+   * This process need not run the job. The call sends no request.
+   *
+   * @example
+   * const job = client.job('/jobs/invoices');
+   * if ((await job.status())?.state === 'failing') console.log(await job.trigger());
+   *
+   * @throws ERR_BAD_PATH
+   */
+  job(path: string): Job {
+    checkString(path, 'path');
+    checkAbsolute(path);
+    // The records of a job contain paths of the whole tree.
+    const root = new Namespace(this.#components, new PathPrefix());
+    return openJob(root.#createJobDeps(), this.#prefix.prependToDirectory(path), path);
+  }
+
   #createJobDeps(): JobDeps {
     const client = {
       ...this.#lockQueueClient,
@@ -845,6 +865,7 @@ export class Namespace {
       revision: this.revision.bind(this),
       set: this.set.bind(this),
       stat: this.stat.bind(this),
+      transact: this.transact.bind(this),
     };
     registerChangesSource(client, {
       walk: (...args) => this.#walk(...args),
@@ -854,9 +875,17 @@ export class Namespace {
           scopeId,
         }),
     });
-    const { calendar, drainController, holders, processName } = this.#components;
+    const { calendar, drainController, holders, processLeases, processName } = this.#components;
     const drainSignal = drainController.signal;
-    return { ...this.#requests.deps, calendar, client, drainSignal, holders, processName };
+    return {
+      ...this.#requests.deps,
+      calendar,
+      client,
+      drainSignal,
+      holders,
+      processLeases,
+      processName,
+    };
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

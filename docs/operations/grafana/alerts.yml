@@ -120,6 +120,54 @@ groups:
           {
             summary: "Programs in cluster {{ $labels.cluster }} reject their stored configuration, and may fail at their next start. Next: doozer config status",
           }
+      - alert: DoozerJobOverdue
+        expr: |
+          max by (job, cluster, kind, state) (
+            doozer_jobs{job="doozer",state=~"overdue|stuck"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+              and on (job, instance) doozer_ready == 1
+          ) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "A schedule in cluster {{ $labels.cluster }} is {{ $labels.state }}. Next: doozer jobs",
+          }
+      - alert: DoozerJobFailing
+        expr: |
+          max by (job, cluster, kind, state) (
+            doozer_jobs{job="doozer",state=~"failing|interrupted|damaged"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+              and on (job, instance) doozer_ready == 1
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "A job in cluster {{ $labels.cluster }} is {{ $labels.state }}. Next: doozer jobs",
+          }
+      - alert: DoozerJobWithoutProcess
+        expr: |
+          max by (job, cluster, kind, state) (
+            doozer_jobs{job="doozer",kind="schedule",state="no process"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+              and on (job, instance) doozer_ready == 1
+          ) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "A schedule in cluster {{ $labels.cluster }} has had no process for five minutes. Next: doozer jobs",
+          }
+      - alert: DoozerJobWithoutWorker
+        expr: |
+          max by (job, cluster, kind, state) (
+            doozer_jobs{job="doozer",kind="share",state="no process"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+              and on (job, instance) doozer_ready == 1
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "A shared job in cluster {{ $labels.cluster }} has had no worker for five minutes. Next: doozer jobs",
+          }
       # These two need the job to scrape the etcd port, which also serves all other metrics.
       - alert: DoozerEtcdCallsFail
         expr: |

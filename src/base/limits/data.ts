@@ -190,6 +190,12 @@ export const dataLimits = {
   orphanCheckpointMs: 30 * 86_400_000,
   /** The characters of the error that a job records. */
   jobErrorLengthMax: 500,
+  /** How long a schedule may be late, or without a process, before it needs attention. A deployment takes less. */
+  jobAbsenceMs: 300_000,
+  /** The jobs that have metrics of their own in a scrape. Those that need attention come first, and the totals count all. */
+  jobMetricsMax: 1000,
+  /** The schedules of a client that watch for manual runs. Further ones check once a minute, which leaves watches for the program. */
+  watchedSchedulesMax: 4096,
   /** The workers of a shared job, and the characters of a worker's name. Its plan is one file that lists them. */
   shareWorkersMax: 1000,
   shareNameLengthMax: 128,

@@ -14,6 +14,7 @@ import { addGatewayCommand } from './gateway/declare.ts';
 import { addHistoryCommand } from './history/declare.ts';
 import { addImportCommand } from './import/declare.ts';
 import { addInitCommand } from './init/declare.ts';
+import { addJobsCommand } from './jobs/declare.ts';
 import { addKeysCommand } from './keys/declare.ts';
 import { addLeaseCommand } from './leases/declare.ts';
 import { addElectCommand, addLockCommand, addLocksCommand } from './lock/declare.ts';
@@ -92,6 +93,7 @@ export function addFileCommands(program: Command, act: Act): void {
 export function addCoordinationCommands(program: Command, act: Act): void {
   program.commandsGroup('Coordinate programs:');
   addLocksCommand(program, act);
+  addJobsCommand(program, act);
   addElectCommand(program, act);
   addLeaseCommand(program, act);
   addKeysCommand(program, act);

@@ -1,8 +1,11 @@
 // Background jobs. Start at `Runner`, which holds a lock, waits, reports and repeats, and at `Attempt`,
 // which calls a function and stops it. `lead`, `once`, `schedule` and `share` only decide what to run.
 // No run is recorded as done if its function could have seen a request to stop.
+export type { JobResult, JobState, JobStatus } from '../../core/jobs/index.ts';
+export { type Job, openJob } from './control/job.ts';
 export { type LeaderTask, type LeadOptions, lead } from './lead.ts';
 export { once } from './once.ts';
+export { ProcessLeases } from './schedule/process-leases.ts';
 export { schedule } from './schedule/schedule.ts';
 export type { ScheduledRun, ScheduleOptions } from './schedule/types.ts';
 export { share } from './share/share.ts';

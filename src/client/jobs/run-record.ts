@@ -1,5 +1,5 @@
 import { getErrorCode } from '../../base/index.ts';
-import { type RunResult, stoppedRunError } from '../../core/locks/index.ts';
+import { formatJobRecord, type RunResult, stoppedRunError } from '../../core/locks/index.ts';
 import { childPath, type Holder, mayBeReissued, QueueEntry } from '../locks/index.ts';
 import { Attempt, type Outcome } from './attempt.ts';
 import { describeFailure } from './describe-failure.ts';
@@ -75,7 +75,7 @@ export class RunRecord {
   /** Makes one attempt, and records its start and its end. It is `done` only once that is stored. */
   async attempt(holder: Holder, { started, toEnded, work }: RecordedRun): Promise<Outcome> {
     const runner = this.#runner;
-    const startedText = JSON.stringify(started);
+    const startedText = formatJobRecord(started);
     await this.write(holder, startedText);
     const attempt = new Attempt(runner, holder);
     // The measurement must start first, because the function may block at once.
@@ -83,7 +83,7 @@ export class RunRecord {
       runner.watchForStall(attempt.signal, () => QueueEntry.wasLost(holder.entry), true),
       attempt.call((run) => work(run, attempt)),
     ]);
-    const text = JSON.stringify(toEnded(this.#toResult(outcome)));
+    const text = formatJobRecord(toEnded(this.#toResult(outcome)));
     if (outcome.kind === 'done') {
       this.#unrecorded = { started: startedText, done: text };
       await this.#recordAsDone(holder, text);

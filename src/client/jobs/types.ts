@@ -1,7 +1,7 @@
 import type { Prng } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { EventOptions, ReadOptions } from '../common/index.ts';
-import type { FileStat, LeaseOptions } from '../data/index.ts';
+import type { CallOptions, EventOptions, ReadOptions } from '../common/index.ts';
+import type { Decision, FileStat, LeaseOptions, Transaction } from '../data/index.ts';
 import type {
   CampaignOptions,
   Leadership,
@@ -10,6 +10,7 @@ import type {
   LockOptions,
   QueueClient,
 } from '../locks/index.ts';
+import type { ProcessLeases } from './schedule/process-leases.ts';
 
 /** One attempt at the work of `once` or `schedule`. */
 export type Run = Pick<Lock, 'guard' | 'token'> & {
@@ -53,7 +54,12 @@ export type JobClient = QueueClient & {
   deleteTree(path: string, options: Fenced): Promise<number>;
   lock(path: string, options: LockOptions): Promise<Lock>;
   revision(options: EventOptions): Promise<number>;
-  set(path: string, body: Uint8Array | string, options: LeaseOptions & Fenced): Promise<number>;
+  set(
+    path: string,
+    body: Uint8Array | string,
+    options: LeaseOptions & Partial<Fenced>,
+  ): Promise<number>;
+  transact(transaction: Transaction, options: CallOptions & Fenced): Promise<Decision>;
   stat(path: string, options: ReadOptions): Promise<FileStat | null>;
 };
 
@@ -66,5 +72,6 @@ export type JobDeps = {
   readonly holders: LockHolders;
   /** Aborted by `drain` and `close`. */
   readonly drainSignal: AbortSignal;
+  readonly processLeases: ProcessLeases;
   readonly processName: string;
 };

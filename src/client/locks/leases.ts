@@ -34,6 +34,12 @@ export class ClientLeases {
     return this.createHeldLease(id, lengthMs, goodUntilMs, options.keep !== false, warnOfExpiry);
   }
 
+  /** Grants a lease that this client neither renews nor revokes by itself, and returns its id. */
+  async grantUnheld(lengthMs: number): Promise<LeaseId> {
+    const request = { kind: 'grant', lengthMs, window: 0 } as const;
+    return (await this.#requests.send(`Cannot grant a lease of ${lengthMs} ms`, request, {})).lease;
+  }
+
   createHeldLease(
     id: LeaseId,
     lengthMs: number,

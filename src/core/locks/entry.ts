@@ -1,5 +1,6 @@
 import { isExpiry } from '../../base/index.ts';
 import { isInEtcd, type Path, path as toPath } from '../paths/index.ts';
+import { processesDirectoryName } from './processes.ts';
 import { shareDirectoryName } from './share.ts';
 
 export const locksDirectory: Path = toPath('/lock');
@@ -54,7 +55,10 @@ export function locateEntry(file: EntryFile): EntryPlacement | null {
   }
   // Clients wait for every file with such a name, whether or not it has a lease.
   if (!queueEntryName.test(name)) {
-    const isLock = isLeased && path.startsWith(`${locksDirectory}/`);
+    const isLock =
+      isLeased &&
+      path.startsWith(`${locksDirectory}/`) &&
+      !directory.endsWith(`/${processesDirectoryName}`);
     return isLock ? { ...plain, lock: path, kind: 'http', token: changed } : null;
   }
   const token = Number(name);

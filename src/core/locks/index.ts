@@ -11,8 +11,20 @@ export {
   locksDirectory,
 } from './entry.ts';
 export { type JobRecordPlacement, locateJobRecord } from './job-records.ts';
+export {
+  formatTrigger,
+  isConnectedProcess,
+  parseTrigger,
+  processesDirectoryName,
+  processSuffix,
+  recentProcessSuffix,
+  type Trigger,
+  triggerSuffix,
+} from './processes.ts';
 export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';
 export {
+  announcesProcesses,
+  formatJobRecord,
   type OnceRecord,
   onceFileName,
   parseOnceRecord,
@@ -22,6 +34,7 @@ export {
   type ScheduleRecord,
   scheduleFileName,
   stoppedRunError,
+  toRepeatDelayMs,
 } from './schedule.ts';
 export {
   type Division,

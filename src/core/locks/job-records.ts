@@ -1,5 +1,6 @@
 // Recognises the files in which a job records its progress.
 import { isInEtcd } from '../paths/index.ts';
+import { processesDirectoryName } from './processes.ts';
 import { onceFileName, scheduleFileName } from './schedule.ts';
 import { failuresDirectoryName, layoutFileName, shareDirectoryName } from './share.ts';
 
@@ -22,6 +23,7 @@ export function locateJobRecord(path: string): JobRecordPlacement | null {
     return { jobPrefix: path.slice(0, nameAt), kind: 'other' };
   const jobPrefix = path.slice(0, path.lastIndexOf('/', nameAt - 2) + 1);
   const directory = path.slice(jobPrefix.length, nameAt - 1);
+  if (directory === processesDirectoryName) return { jobPrefix, kind: 'other' };
   if (directory === failuresDirectoryName) return { jobPrefix, kind: 'failures' };
   return /^checkpoints(-\d+)?$/.test(directory) ? { jobPrefix, kind: 'checkpoint' } : null;
 }

@@ -1,5 +1,5 @@
 // The records of a schedule and of a step that runs once. docs/reference/jobs.md has their rules.
-import { isRecord, parseRecord } from '../../base/index.ts';
+import { backoffMs, isRecord, parseRecord } from '../../base/index.ts';
 
 /** Each is a file in the directory of the job's lock. */
 export const scheduleFileName = '.schedule';
@@ -43,20 +43,44 @@ export type ScheduleRecord = {
   readonly last: ScheduledResult | null;
   /** The last attempt at the latest time that started and never succeeded. */
   readonly givenUp?: ScheduledResult;
+  /** The attempt that has not ended. It still runs if the lock has this token. */
+  readonly running?:
+    | { readonly worker: string; readonly sinceMs: number; readonly token: number }
+    | undefined;
+  /** Unlike `last`, these two include manual runs, which have no `dueMs`. */
+  readonly lastSuccess?: TimedResult;
+  readonly lastFailure?: TimedResult;
 };
+
+type TimedResult = RunResult & { readonly startedMs: number; readonly dueMs?: number };
+
+/** The final newline tells this release's records from those of 0.11.0, which would copy a field but drops it. */
+export const formatJobRecord = (record: object): string => `${JSON.stringify(record)}\n`;
+
+/** Returns true if the process that wrote a schedule's record also announces itself. */
+export const announcesProcesses = (text: string): boolean => text.endsWith('\n');
+
+/** Returns the delay before a time that has started this often is repeated. */
+export const toRepeatDelayMs = (attempts: number): number => backoffMs(attempts - 1, 1000, 60_000);
 
 const timeMsMax = 2 ** 47;
 
 const isTime = (value: unknown): value is number =>
   Number.isInteger(value) && Number(value) >= 0 && Number(value) < timeMsMax;
 
-const isRunResult = (value: unknown): value is RunResult & Record<string, unknown> =>
+export const isRunResult = (value: unknown): value is RunResult & Record<string, unknown> =>
   isRecord(value) &&
   typeof value['worker'] === 'string' &&
   isTime(value['endedMs']) &&
   (value['error'] === null || typeof value['error'] === 'string');
 
 const isScheduledResult = (value: unknown): boolean => isRunResult(value) && isTime(value['dueMs']);
+
+const isTimedResult = (value: unknown): boolean =>
+  isRunResult(value) && isTime(value['startedMs']) && isTime(value['dueMs'] ?? 0);
+
+const isRunning = (value: unknown): boolean =>
+  isRecord(value) && typeof value['worker'] === 'string' && isTime(value['sinceMs']);
 
 /** Returns `null` for a damaged record. */
 export function parseOnceRecord(text: string): OnceRecord | null {
@@ -73,6 +97,10 @@ export function parseScheduleRecord(text: string): ScheduleRecord | null {
     [sinceMs, throughMs, attempts, openMs ?? 0, nextMs ?? 0].every(isTime) &&
     ![openMs, nextMs].includes(undefined) &&
     (last === null || isScheduledResult(last)) &&
+    (record['running'] === undefined || isRunning(record['running'])) &&
+    [record['lastSuccess'], record['lastFailure']].every(
+      (one) => one === undefined || isTimedResult(one),
+    ) &&
     (record['givenUp'] === undefined || isScheduledResult(record['givenUp']));
   return isValid ? (record as ScheduleRecord) : null;
 }

@@ -14,6 +14,7 @@ export {
 export { displayEtcdKey, displayEtcdNames, displayedEtcdKeyToPath } from './etcd-display.ts';
 export type { Glob } from './glob.ts';
 export { compileGlob } from './glob.ts';
+export { isIndexed } from './indexed.ts';
 export { findBlockingFiles, findFileAbove } from './obstacles.ts';
 export type { Path, PathBytes } from './path.ts';
 export {

@@ -5,6 +5,7 @@ import {
   comparePaths,
   endOfSubtree,
   type Glob,
+  isIndexed,
   joinPath,
   type Path,
   rootPath,
@@ -67,7 +68,11 @@ function* matchSteps(
     if (file !== undefined) yield { lastExaminedPath: head, item: { path: head, file } };
     return;
   }
-  for (const path of files.scan(isResumed ? after : head, isResumed, head)) {
+  const start = isResumed ? after : head;
+  const paths = isIndexed(glob.text)
+    ? files.scanIndexed(start, isResumed)
+    : files.scan(start, isResumed, head);
+  for (const path of paths) {
     if (path === null) {
       yield null;
       continue;

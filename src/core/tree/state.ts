@@ -101,7 +101,7 @@ export type View = {
   readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
 
-export type VisibleFiles = Pick<FileMap, 'get' | 'has' | 'buildIndexes'> & {
+export type VisibleFiles = Pick<FileMap, 'get' | 'has' | 'buildIndexes' | 'scanIndexed'> & {
   /**
    * See `PathMap.scan`. The scan may end at the first path that does not start with `within`. It
    * also yields paths that the reader may not see, to report its position, so the caller must check

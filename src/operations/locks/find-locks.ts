@@ -1,4 +1,5 @@
 import type { Client, WalkedFile } from '../../client/index.ts';
+import type { FoundJob } from '../../core/jobs/index.ts';
 import {
   addToQueue,
   blockEnclosingLocks,
@@ -11,7 +12,7 @@ import {
 import { comparePaths, compileGlob, isInEtcd, type Path } from '../../core/paths/index.ts';
 import { ignoreErrors } from '../errors.ts';
 import { walkPastDamage } from '../files/damaged.ts';
-import { type JobReport, readJobs, toJobPath } from './jobs.ts';
+import { findJobs } from './jobs.ts';
 
 type WalkedEntry = QueueEntry & { readonly file: WalkedFile };
 
@@ -27,8 +28,8 @@ export async function findLocks(
   client: Client,
   selection: string,
   nowMs: number,
-): Promise<{ readonly entries: FoundEntry[]; readonly jobs: JobReport[] }> {
-  const { jobMarkers, queues, selectedPaths } = await findQueues(client, selection);
+): Promise<{ readonly entries: FoundEntry[]; readonly jobs: FoundJob[] }> {
+  const { queues, selectedPaths } = await findQueues(client, selection);
   const { locks = [], shared = [] } = Object.groupBy(queues, ({ first }) =>
     first.kind === 'share' ? 'shared' : 'locks',
   );
@@ -41,7 +42,13 @@ export async function findLocks(
         .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
     );
   const sharedPaths = shared.map(({ first }) => first.lock);
-  return { entries, jobs: await readJobs(client, jobMarkers, nowMs, sharedPaths) };
+  return {
+    entries,
+    jobs:
+      (await findJobs(client, { selection, nowMs, sharedPaths, includesDone: true }).catch(
+        ignoreErrors('ERR_ACCESS_DENIED'),
+      )) ?? [],
+  };
 }
 
 /** Returns the whole queues of those locks, and the paths of their entries that `selection` covers. */
@@ -51,9 +58,7 @@ export async function findQueues(
 ): Promise<{
   readonly queues: FoundQueue[];
   readonly selectedPaths: ReadonlySet<string>;
-  readonly jobMarkers: readonly WalkedFile[];
 }> {
-  const jobMarkers = new Map<string, WalkedFile>();
   const queues = new Map<string, LockQueue<WalkedEntry>>();
   const seen = new Set<string>();
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
@@ -71,7 +76,6 @@ export async function findQueues(
     const etcdFiles: WalkedFile[] = [];
     const visit = (file: WalkedFile): void => {
       const { path, lease } = file;
-      if (toJobPath(path) !== null) jobMarkers.set(path, file);
       if (!isInEtcd(path)) addFile(file);
       else if (isLeasedForLocks(path, lease) && /\/[0-9a-f]+=$/.test(path)) etcdFiles.push(file);
     };
@@ -98,7 +102,7 @@ export async function findQueues(
   const used = [...queues.values()].filter(
     ({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path),
   );
-  return { queues: used, selectedPaths, jobMarkers: [...jobMarkers.values()] };
+  return { queues: used, selectedPaths };
 }
 
 /** Maps the leases that this client may see to their etcd ids. */

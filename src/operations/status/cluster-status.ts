@@ -19,6 +19,7 @@ import {
   listVotersInAlarm,
 } from '../../core/health/index.ts';
 import { getClockAheadMs, selectReferenceClock } from './clocks.ts';
+import { type JobAttention, noJobAttention } from './job-attention.ts';
 import {
   explainMissingReplicas,
   listMissingReplicas,
@@ -126,6 +127,8 @@ export type ClusterStatus = {
   readonly etcdMirror: NonNullable<Health['etcdMirror']> | null;
   /** The programs on the responding members and replicas that reject their stored configuration. */
   readonly configRejections: number;
+  /** They do not affect the verdict. */
+  readonly jobs: JobAttention;
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
@@ -250,6 +253,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     optionalSecurity: summariseOptionalSecurity(healths),
     openAccess: summariseOpenAccess(healths),
     oldSecrets: oldSecretsOfNodes(healths, addresses),
+    jobs: noJobAttention,
     configRejections: countConfigRejections(survey, addresses),
   };
 }

@@ -1,6 +1,7 @@
 import type { Client } from '../../client/index.ts';
 import { type ClusterStatus, type StatusProblem, summariseCluster } from './cluster-status.ts';
 import { checkFiles, type FileCheck } from './invalid-files.ts';
+import { readJobAttention } from './job-attention.ts';
 import { addRecordedReplicas } from './missing-replicas.ts';
 import { oldSecretsOfClients } from './old-secrets.ts';
 import { type ClusterSurvey, type NodeSource, surveyNodes } from './survey.ts';
@@ -50,5 +51,9 @@ export async function readStatus(
   const nodes = problem ? { ...summary, problems: [...summary.problems, problem] } : summary;
   // Files cannot be read without a leader.
   if (!nodes.writes || survey.isConnectedToOtherCluster === true) return nodes;
-  return addWaitingRuns(client, addFileProblems(nodes, await checkFiles(client)));
+  const [files, jobs] = await Promise.all([
+    checkFiles(client),
+    readJobAttention(client, Date.now()),
+  ]);
+  return addWaitingRuns(client, addFileProblems({ ...nodes, jobs }, files));
 }

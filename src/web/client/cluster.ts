@@ -13,10 +13,12 @@ import { listNamedClients, readEtcdAuth } from '../../operations/access.ts';
 import { groupByClient } from '../../operations/clients.ts';
 import { ignoreErrors } from '../../operations/errors.ts';
 import { type FoundQueue, findQueues } from '../../operations/locks/find-locks.ts';
+import { describeJobAttention, readJobAttention } from '../../operations/status/job-attention.ts';
 import type { AccessRow, ClientRow, ProgramRow, ReportQuery, RowPage } from '../reports/types.ts';
 import { readVisibleLeases, toLockRow } from './locks.ts';
 import { Pager, toSortKey, truncateText } from './pager.ts';
 import {
+  cacheByCost,
   cacheByRevision,
   ignoreDenial,
   type ReportReader,
@@ -26,11 +28,13 @@ import {
 export function openCluster(source: ReportSource): ReportReader {
   const { client, isRestricted } = source;
   const readPrograms = cacheByRevision(client, () => listRuns(source));
+  const readJobs = cacheByCost(() => readJobAttention(client, Date.now()));
   const readAccounts = cacheByRevision(client, () => listAccounts(client));
   return async (query) => {
-    const programs = await readPrograms();
+    const [programs, attention] = await Promise.all([readPrograms(), readJobs()]);
+    const jobs = describeJobAttention(attention);
     // Like `doozer clients` and `doozer access`, the other lists need the operator's secret.
-    if (isRestricted) return { name: 'cluster', programs, page: null, access: null };
+    if (isRestricted) return { name: 'cluster', programs, jobs, page: null, access: null };
     const access = new Pager<AccessRow>({ search: query.search });
     for (const row of await readAccounts())
       if (access.matchesSearch(() => [row.kind, row.name]))
@@ -38,6 +42,7 @@ export function openCluster(source: ReportSource): ReportReader {
     return {
       name: 'cluster',
       programs,
+      jobs,
       page: await listClients(client, query),
       access: access.toPage((row) => row),
     };

@@ -1,7 +1,7 @@
 // Connects the client library to the page's own URL, so that it works wherever the page does.
 
 import { type ChangePurpose, ClusterError, createPrng } from '../../base/index.ts';
-import { Client } from '../../client/index.ts';
+import { type Calendar, Client } from '../../client/index.ts';
 import type { Clock, Socket } from '../../io/interfaces/index.ts';
 import { OperationError } from '../../operations/errors.ts';
 import { RequestError, toSocketUrl } from '../api.ts';
@@ -21,6 +21,13 @@ const clock: Clock = {
   after: (ms, then) => {
     const timer = setTimeout(then, ms);
     return { cancel: () => clearTimeout(timer) };
+  },
+};
+
+const calendar: Calendar = {
+  nowMs: () => Date.now(),
+  parse: () => {
+    throw new TypeError('The web view runs no schedules');
   },
 };
 
@@ -55,7 +62,7 @@ function createClient(options: { readonly sessionLengthMs?: null }): Client {
   const [seed = 0] = crypto.getRandomValues(new Uint32Array(1));
   const address = `${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
   return new Client(
-    { dial: { connect }, clock, prng: createPrng(seed) },
+    { dial: { connect }, calendar, clock, prng: createPrng(seed) },
     { addresses: [address], onlyThese: true, client: 'web view', requestTimeoutMs, ...options },
   );
 }

@@ -1,56 +1,38 @@
-import type { WalkedFile } from '../../client/index.ts';
+import type { FoundJob, JobQuery, ShardReport, SharedJobReport } from '../../core/jobs/index.ts';
 import { formatShards } from '../../core/locks/index.ts';
-import { walkPastDamage } from '../../operations/files/damaged.ts';
-import {
-  type JobReport,
-  jobMarkerGlobs,
-  listMarkerPaths,
-  readJobs,
-  toJobPath,
-} from '../../operations/locks/jobs.ts';
+import { findJobs } from '../../operations/locks/jobs.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';
-import type { ShardReport, SharedJobReport } from '../../operations/locks/shared-job.ts';
 import type { JobRow, Report, ReportQuery } from '../reports/types.ts';
 import { Pager, toSortKey } from './pager.ts';
-import { ignoreDenial, type ReportReader, type ReportSource } from './report-source.ts';
+import {
+  cacheByCost,
+  ignoreDenial,
+  type ReportReader,
+  type ReportSource,
+} from './report-source.ts';
 
-/** The list searches the whole tree, so it is read again only after this long. */
-const listMs = 10_000;
-
-function toJobRow(job: JobReport): JobRow {
-  if (job.kind !== 'share') return job;
-  const { kind, path, shards, workers } = job;
-  const states = new Set(shards.map(({ state }) => state));
-  const state = (['failing', 'no owner', 'over the limit'] as const).find((one) => states.has(one));
-  const counts = { shards: shards.length, workers: workers.length };
-  return { kind, path, state: workers.length === 0 ? 'no owner' : (state ?? 'running'), ...counts };
-}
+const toJobRow = ({ share, status }: FoundJob): JobRow => ({
+  ...status,
+  shards: share?.shards.length ?? null,
+});
 
 /** Returns the reader of all jobs, and of the shards of one. */
 export function openJobs({ client }: ReportSource): ReportReader {
-  let list: { readonly jobs: readonly JobReport[]; readonly atMs: number } | null = null;
-
-  async function read(globs: readonly string[]): Promise<JobReport[]> {
-    const markers: WalkedFile[] = [];
-    const visit = (file: WalkedFile): void => {
-      if (toJobPath(file.path) !== null) markers.push(file);
-    };
-    await Promise.all(globs.map((glob) => walkPastDamage(client, glob, visit).catch(ignoreDenial)));
-    return readJobs(client, markers, Date.now());
-  }
+  const read = async (query: Omit<JobQuery, 'nowMs'>): Promise<FoundJob[]> =>
+    (await findJobs(client, { ...query, nowMs: Date.now() }).catch(ignoreDenial)) ?? [];
+  const readAll = cacheByCost(() => read({ selection: '/' }));
 
   return async (query) => {
     if (query.name === 'job') {
-      const job = (await read(listMarkerPaths(query.subject))).find((one) => one.kind === 'share');
+      const found = await read({ selection: query.subject, isExact: true });
+      const job = found.find(({ share }) => share !== null)?.share ?? undefined;
       const entries = job?.workers.map(({ path }) => ({ file: { path }, isHeld: true })) ?? [];
       // Only a program's own node knows its name, so only a search asks for all of them.
       const programs = query.search === '' ? null : await findPrograms(client, entries);
       return reportJob(job, query, programs?.programByPath);
     }
-    if (list === null || performance.now() - list.atMs > listMs)
-      list = { jobs: await read(jobMarkerGlobs), atMs: performance.now() };
     const pager = new Pager<JobRow>(query);
-    for (const row of list.jobs.map(toJobRow))
+    for (const row of (await readAll()).map(toJobRow))
       if (pager.matchesSearch(() => [row.path, row.kind]))
         pager.add(`${row.path} ${row.kind}`, row, row.state);
     return { name: 'jobs', page: pager.toPage((row) => row) };

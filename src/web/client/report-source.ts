@@ -28,3 +28,16 @@ export function cacheByRevision<T>(
 }
 
 export const ignoreDenial = ignoreErrors('ERR_ACCESS_DENIED');
+
+/** Returns a function that calls `read` again only after ten times as long as the previous call took. */
+export function cacheByCost<T>(read: () => Promise<T>): () => Promise<T> {
+  let cached: { readonly untilMs: number; readonly value: T } | null = null;
+  return async () => {
+    const startMs = performance.now();
+    if (cached === null || startMs >= cached.untilMs) {
+      const value = await read();
+      cached = { value, untilMs: startMs + 10 * (performance.now() - startMs) };
+    }
+    return cached.value;
+  };
+}

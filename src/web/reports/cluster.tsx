@@ -13,6 +13,7 @@ import {
   renderPrograms,
 } from './cluster-cards.tsx';
 import type { PageContext, ReportOf } from './report-parts.tsx';
+import { toReportUrl } from './reports.ts';
 
 /** A leader that is first seen this soon after the timeline started was elected earlier. */
 const timelineStartMarginMs = 3000;
@@ -43,6 +44,11 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
             {describeLeader(model, nowMs)} {renderVerdict(cluster.judgement)}
             {cluster.changePending ? ' A membership change is in progress.' : ''}
             {cluster.alarms.length === 0 && ' No alarms.'}
+          </p>
+        )}
+        {report?.jobs && (
+          <p class="job-attention">
+            <a href={toReportUrl({ name: 'jobs' })}>Jobs</a>: {report.jobs}.
           </p>
         )}
         <Members model={model} nowMs={nowMs} />

@@ -1,8 +1,10 @@
 // The pages for all jobs, and for the shards of one.
 
-import type { RunReport } from '../../operations/locks/jobs.ts';
+import type { JobResult, JobState, ShardReport } from '../../core/jobs/index.ts';
 import { formatNumber } from '../format.ts';
 import { toUrl } from '../paths.ts';
+import { canWriteAnything } from '../session.ts';
+import { renderJobActions } from './job-actions.tsx';
 import { lockLists } from './leases.tsx';
 import { LockProgram } from './lock-program.tsx';
 import {
@@ -20,31 +22,57 @@ import {
 import { toReportUrl } from './reports.ts';
 import type { JobRow } from './types.ts';
 
-const toneByState: Record<JobRow['state'], Tone> = {
-  ...{
-    failing: 'bad',
-    damaged: 'bad',
-    overdue: 'warn',
-    'no owner': 'warn',
-    'over the limit': 'warn',
-  },
-  ...{ moving: 'idle', waiting: 'idle', running: 'good', done: 'good' },
+type State = JobState | ShardReport['state'];
+
+const toneByState: Record<State, Tone> = {
+  failing: 'bad',
+  stuck: 'bad',
+  damaged: 'bad',
+  overdue: 'warn',
+  interrupted: 'warn',
+  'no process': 'warn',
+  'no owner': 'warn',
+  'over the limit': 'warn',
+  moving: 'idle',
+  waiting: 'idle',
+  running: 'good',
+  done: 'good',
 };
 const statuses = Object.keys(toneByState);
 
-const renderState = ({ state }: Pick<JobRow, 'state'>) => renderStatus(state, toneByState[state]);
+const renderState = ({ state }: { readonly state: State }) =>
+  renderStatus(state, toneByState[state]);
 
 const formatTime = (ms: number | null): string =>
-  ms === null ? '' : new Date(ms).toLocaleString();
+  ms === null ? '' : new Date(ms).toLocaleString(undefined, { timeZoneName: 'short' });
 
-const renderLast = ({ last }: RunReport) =>
-  last && (
+const renderResult = (result: JobResult | null) =>
+  result && (
     <>
-      <bdi>{last.error ?? 'done'}</bdi>{' '}
+      {result.error !== null && <bdi>{result.error}</bdi>}{' '}
       <span class="reason">
-        {formatTime(last.endedMs)}, <bdi>{last.worker}</bdi>
+        {formatTime(result.endedMs)}, <bdi>{result.worker}</bdi>
       </span>
     </>
+  );
+
+function describeProgress(job: JobRow): string {
+  const { advice, attempts, givenUp, needsAttention, retryMs, running, state } = job;
+  const sentences = [
+    running?.sinceMs && `Running since ${formatTime(running.sinceMs)}.`,
+    state === 'failing' && attempts > 0 && `Attempts: ${formatNumber(attempts)}.`,
+    retryMs !== null && `Next retry: ${formatTime(retryMs)}.`,
+    givenUp && `Given up: the run for ${formatTime(givenUp.dueMs)}.`,
+    needsAttention && advice,
+  ];
+  return sentences.filter(Boolean).join(' ');
+}
+
+const renderProcesses = ({ processes }: JobRow) =>
+  processes === null ? (
+    'unknown'
+  ) : (
+    <span title={processes.join(', ')}>{formatNumber(processes.length)}</span>
   );
 
 export const renderJobs = (context: PageContext, report: ReportOf<'jobs'> | null) => [
@@ -66,21 +94,15 @@ export const renderJobs = (context: PageContext, report: ReportOf<'jobs'> | null
       { title: 'state', cell: renderState },
       {
         title: 'work',
-        cell: (job) =>
-          job.kind === 'share'
-            ? `Shards: ${formatNumber(job.shards)}. Workers: ${formatNumber(job.workers)}.`
-            : (job.schedule ?? job.kind),
+        cell: ({ kind, schedule, shards }) =>
+          shards === null ? (schedule ?? kind) : `Shards: ${formatNumber(shards)}`,
       },
-      { title: 'next time', cell: (job) => job.kind !== 'share' && formatTime(job.nextMs) },
-      {
-        title: 'given up',
-        cell: (job) => job.kind !== 'share' && formatTime(job.givenUp?.dueMs ?? null),
-      },
-      {
-        title: 'last result',
-        style: 'fill',
-        cell: (job) => job.kind !== 'share' && renderLast(job),
-      },
+      { title: 'processes', style: 'n', cell: renderProcesses },
+      { title: 'next time', cell: ({ nextMs }) => formatTime(nextMs) },
+      { title: 'last success', style: 'fill', cell: (job) => renderResult(job.lastSuccess) },
+      { title: 'last failure', style: 'fill', cell: (job) => renderResult(job.lastFailure) },
+      { title: 'details', style: 'fill', cell: describeProgress },
+      canWriteAnything() && { title: 'actions', style: 'actions', cell: renderJobActions },
     ],
   }),
 ];

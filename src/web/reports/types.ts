@@ -1,9 +1,8 @@
 // The queries of the Services, Locks and Cluster pages, and the reports that answer them.
 import type { DirectoryQuotaUse } from '../../core/health/index.ts';
+import type { JobStatus, ShardReport, WorkerReport } from '../../core/jobs/index.ts';
 import type { LockKind as EntryKind } from '../../core/locks/index.ts';
 import type { ListedState } from '../../core/services/index.ts';
-import type { RunReport } from '../../operations/locks/jobs.ts';
-import type { ShardReport, WorkerReport } from '../../operations/locks/shared-job.ts';
 import type { UsageRow } from '../../operations/usage.ts';
 
 export type ReportName =
@@ -114,16 +113,8 @@ export type LockRow = {
   readonly waiters: number;
 };
 
-export type JobRow =
-  | RunReport
-  | {
-      readonly kind: 'share';
-      readonly path: string;
-      /** That of its worst shard. */
-      readonly state: ShardReport['state'];
-      readonly shards: number;
-      readonly workers: number;
-    };
+/** `shards` is `null` unless the job is shared. */
+export type JobRow = JobStatus & { readonly shards: number | null };
 
 export type LeaseRow = {
   readonly id: number;
@@ -195,6 +186,8 @@ export type Report =
   | {
       readonly name: 'cluster';
       readonly programs: RowPage<ProgramRow>;
+      /** Names the jobs that need attention. `null` if there are none. */
+      readonly jobs: string | null;
       /** Both are `null` unless the viewer is an operator. */
       readonly page: RowPage<ClientRow> | null;
       readonly access: RowPage<AccessRow> | null;

@@ -55,7 +55,7 @@ export const pages: readonly Page[] = [
     title: 'Locks and jobs',
     guide:
       '[Locks and elections](../../guides/locks.md) and [Background jobs](../../guides/jobs.md)',
-    calls: `${paths('withLock lead schedule')} findScheduleError ${paths('once share lock tryLock')}
+    calls: `${paths('withLock lead schedule')} findScheduleError ${paths('once share job lock tryLock')}
       ${paths('readLock writeLock semaphore resumeLock campaign leader observe')}`,
     types: 'Lock QueueEntryOptions',
   },

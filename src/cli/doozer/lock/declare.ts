@@ -67,8 +67,8 @@ moving (the next owner waits for its task to return), over the limit, or has no 
 "job": "share", "shards": COUNT, "workers": [{"name": NAME, "shards": [ID]}], "unowned": [ID] and "details":
 [{"name", "state", "worker", "since", "saved", "failures", "error"}].
 
-The last table has the jobs of "schedule" and "once", with their last results and next times. A schedule is overdue if
-no process has taken its time. With --json, the line has "job": "schedule" or "once", "state", "schedule", "next" and
+The last table has the jobs of "schedule" and "once", with their last results and next times. "doozer jobs" tells more.
+Here, a schedule is overdue also if it has no process. With --json, the line has "job": "schedule" or "once", "state", "schedule", "next" and
 "last": {"due", "ended", "worker", "error"}. "givenUp" has the same form, for the latest time that never succeeded.
 
 To take a lock from a holder, delete its file: doozer rm PATH

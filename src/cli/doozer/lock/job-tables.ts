@@ -1,30 +1,45 @@
 // Prints the jobs that `doozer locks` finds.
 import { sanitiseProgramName } from '../../../base/index.ts';
+import type {
+  FoundJob,
+  JobResult,
+  JobState,
+  JobStatus,
+  SharedJobReport,
+} from '../../../core/jobs/index.ts';
 import { formatShards } from '../../../core/locks/index.ts';
-import type { JobReport, RunReport } from '../../../operations/locks/jobs.ts';
-import type { SharedJobReport } from '../../../operations/locks/shared-job.ts';
-import { formatTimestamp } from '../../../protocol/native/index.ts';
 import type { Json } from '../../kit/output/output.ts';
 import { formatElapsed, formatTable } from '../../kit/output/table.ts';
+import { toResultJson, toTime } from '../jobs/format.ts';
 
-const toTime = (ms: number | null | undefined): string | null => (ms ? formatTimestamp(ms) : null);
+/** Scripts parse the states of this command, which are fewer than those of `doozer jobs`. */
+const coarserStates: Partial<Record<JobState, JobState>> = {
+  stuck: 'running',
+  interrupted: 'failing',
+  'no process': 'overdue',
+};
+
+const toState = ({ state }: JobStatus): JobState => coarserStates[state] ?? state;
+
+const findLast = ({ lastFailure: failure, lastSuccess: success }: JobStatus): JobResult | null =>
+  failure !== null && failure.endedMs >= (success?.endedMs ?? 0) ? failure : success;
 
 const listUnowned = ({ shards }: SharedJobReport): string[] =>
   shards.filter(({ worker }) => worker === null).map(({ name }) => name);
 
-const toResultJson = (result: RunReport['last']): Json =>
-  result && {
-    due: toTime(result.dueMs),
-    ended: toTime(result.endedMs),
-    worker: result.worker,
-    error: result.error,
-  };
-
-export function toJobJson(job: JobReport): Json {
-  if (job.kind !== 'share') {
-    const { givenUp, kind, last, nextMs, path, schedule, state } = job;
-    const results = { last: toResultJson(last), givenUp: toResultJson(givenUp) };
-    return { path, held: false, job: kind, state, schedule, ...results, next: toTime(nextMs) };
+export function toJobJson({ share: job, status }: FoundJob): Json {
+  if (job === null) {
+    const { givenUp, kind, nextMs, path, schedule } = status;
+    const results = { last: toResultJson(findLast(status)), givenUp: toResultJson(givenUp) };
+    return {
+      path,
+      held: false,
+      job: kind,
+      state: toState(status),
+      schedule,
+      ...results,
+      next: toTime(nextMs),
+    };
   }
   const { each, path, shards, workers } = job;
   const toIds = (names: readonly string[]) => (each === null ? names.map(Number) : names);
@@ -82,13 +97,19 @@ export function formatSharedJob(job: SharedJobReport, showsAll: boolean, nowMs: 
   ];
 }
 
-export const formatRuns = (runs: readonly RunReport[]): string =>
+export const formatRuns = (runs: readonly JobStatus[]): string =>
   formatTable([
     ['JOB', 'SCHEDULE', 'STATE', 'NEXT', 'GIVEN UP', 'LAST RUN', 'WORKER', 'RESULT'],
-    ...runs.map(({ givenUp, kind, last, nextMs, path, schedule, state }) => [
-      ...[path, schedule ?? (kind === 'once' ? kind : '-'), state, toTime(nextMs) ?? '-'],
-      toTime(givenUp?.dueMs) ?? '-',
-      ...[toTime(last?.endedMs) ?? '-', sanitiseProgramName(last?.worker ?? '-')],
-      last === null ? '-' : (last.error ?? 'done'),
-    ]),
+    ...runs.map(toRunRow),
   ]);
+
+function toRunRow(job: JobStatus): string[] {
+  const { givenUp, kind, nextMs, path, schedule } = job;
+  const last = findLast(job);
+  return [
+    ...[path, schedule ?? (kind === 'once' ? kind : '-'), toState(job), toTime(nextMs) ?? '-'],
+    toTime(givenUp?.dueMs) ?? '-',
+    ...[toTime(last?.endedMs) ?? '-', sanitiseProgramName(last?.worker ?? '-')],
+    last === null ? '-' : (last.error ?? 'done'),
+  ];
+}

@@ -40,8 +40,8 @@ export const locks: Action = async ({ connect, isJson, printNotice, print, termi
       });
     } else rows.push([...toRow(file, isHeld), ...(programByPath ? [program ?? '-'] : [])]);
   }
-  const shared = jobs.filter((job) => job.kind === 'share');
-  const runs = jobs.filter((job) => job.kind !== 'share');
+  const shared = jobs.flatMap(({ share }) => share ?? []);
+  const runs = jobs.flatMap((job) => (job.share === null ? [job.status] : []));
   for (const { path, shards, workers } of shared) {
     const summary = `shards: ${shards.length}, workers: ${workers.length}`;
     rows.push([path, 'shared', '-', summary, '-', ...(programByPath ? ['-'] : [])]);

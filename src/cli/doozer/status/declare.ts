@@ -34,7 +34,7 @@ A terminal shows that table only with --all, with an alarm about disk space, or 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "isLeaderHidden", "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
 "missingReplicas", "oldSecrets", "optionalSecurity", "openAccess", "memory", "disk", "shortEtcdHistoryMs", "etcdMirror",
-"configRejections" and "warnings".`)
+"configRejections", "jobs" and "warnings".`)
     .option('--all', 'on a terminal, always show what the data directories contain')
     .action(
       act(async () => (await import('./status.ts')).clusterStatus, {

@@ -6,6 +6,7 @@ import type {
   MemberStatus,
   StatusProblem,
 } from '../../../operations/status/cluster-status.ts';
+import { describeJobAttention } from '../../../operations/status/job-attention.ts';
 import { groupProblems, readStatus } from '../../../operations/status/read-status.ts';
 import type { ReplicaStatus } from '../../../operations/status/replicas.ts';
 import type { ClusterSurvey } from '../../../operations/status/survey.ts';
@@ -95,6 +96,8 @@ function formatStatus(status: ClusterStatus, showsDirectories: boolean): string 
     const programs = formatCount(status.configRejections, 'program');
     rows.push(['config', `rejected by ${programs}; run "doozer config status"`]);
   }
+  const jobs = describeJobAttention(status.jobs);
+  if (jobs !== null) rows.push(['jobs', `${jobs}; run "doozer jobs"`]);
   // The row `not secure` already covers a rollout in progress.
   if (status.optionalSecurity === null) rows.push(...formatOpenAccess(status.openAccess));
   const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;

@@ -1,11 +1,12 @@
 // Decides from a schedule's record what the holder of its lock does next.
-import { backoffMs } from '../../../base/index.ts';
-import { type ScheduleRecord, stoppedRunError } from '../../../core/locks/index.ts';
+import {
+  type ScheduleRecord,
+  stoppedRunError,
+  toRepeatDelayMs,
+} from '../../../core/locks/index.ts';
 import type { NextTime } from '../types.ts';
 import { type CatchUp, findDue } from './due.ts';
 
-const repeatMsMin = 1000;
-const repeatMsMax = 60_000;
 /** A run that kills its process must not hold up the later times for ever. */
 const interruptedAttemptsMax = 3;
 
@@ -50,7 +51,7 @@ const isOpen = (record: ScheduleRecord): record is OpenRecord => record.openMs !
 function resume(record: OpenRecord, situation: Situation): Step {
   const { catchUp, next, nowMs } = situation;
   const { attempts, last, openMs } = record;
-  const delayMs = backoffMs(attempts - 1, repeatMsMin, repeatMsMax);
+  const delayMs = toRepeatDelayMs(attempts);
   const hasEnded = last?.dueMs === openMs && (last.attempt ?? attempts) === attempts;
   const hasFailed = hasEnded && last.error !== stoppedRunError;
   const holdsUpLaterTimes =

@@ -1,9 +1,13 @@
 // Implements `Namespace.schedule`. Every process wakes at a due time and takes the lock. The record then
 // tells it whether the time is still to run.
+import { must } from '../../../base/index.ts';
 import {
+  formatJobRecord,
   parseScheduleRecord,
+  type RunResult,
   type ScheduleRecord,
   scheduleFileName,
+  stoppedRunError,
 } from '../../../core/locks/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
@@ -14,6 +18,8 @@ import { checkJobArguments, Runner } from '../runner.ts';
 import type { JobDeps, NextTime } from '../types.ts';
 import { closeTime, decide, type OpenRecord, type Situation } from './decide.ts';
 import { catchUpModes } from './due.ts';
+import { closeLostTriggers, serveTrigger } from './manual-run.ts';
+import { Presence } from './presence.ts';
 import type { ScheduledRun, ScheduleOptions } from './types.ts';
 
 /** A node's time is cut to whole seconds, and two good clocks may differ a little. */
@@ -28,6 +34,7 @@ const hungMsMin = 60_000;
 type Schedule = Pick<Situation, 'catchUp' | 'expression' | 'next' | 'timeZone'> & {
   readonly runner: Runner;
   readonly file: RunRecord;
+  readonly presence: Presence;
   readonly task: (run: ScheduledRun) => unknown;
   /** On the monotonic clock. */
   readonly startedAtMs: number;
@@ -57,17 +64,23 @@ export async function schedule(
   const runner = new Runner(deps, path, options);
   const file = new RunRecord(runner, scheduleFileName);
   const times = { catchUp, expression, next, timeZone };
-  const job = { ...times, file, runner, startedAtMs, task, turnMs: null };
+  const presence = new Presence(runner);
+  const job = { ...times, file, presence, runner, startedAtMs, task, turnMs: null };
   const { stopped } = runner;
 
-  await file.runJob(async () => {
-    const queuedAtMs = clock.now();
-    const { atMs, waitMs } = await file.withLock((holder) => takeTurn(job, holder, queuedAtMs));
-    if (waitMs > 0) await pause(clock, Math.min(waitMs, clockCheckMs), stopped);
-    while (!stopped.aborted && calendar.nowMs() < atMs)
-      await pause(clock, Math.min(atMs - calendar.nowMs(), clockCheckMs), stopped);
-    return null;
-  });
+  try {
+    await file.runJob(async () => {
+      const queuedAtMs = clock.now();
+      const { atMs, waitMs } = await file.withLock((holder) => takeTurn(job, holder, queuedAtMs));
+      const { requested } = presence;
+      if (waitMs > 0) await pause(clock, Math.min(waitMs, clockCheckMs), stopped, requested);
+      while (!stopped.aborted && !requested.aborted && calendar.nowMs() < atMs)
+        await pause(clock, Math.min(atMs - calendar.nowMs(), clockCheckMs), stopped, requested);
+      return null;
+    });
+  } finally {
+    await presence.leave();
+  }
 }
 
 /** Makes at most one attempt. */
@@ -87,10 +100,16 @@ async function takeTurn(job: Schedule, holder: Holder, queuedAtMs: number): Prom
   const startMs = Math.floor(nowMs - (clock.now() - job.startedAtMs));
   const record = loadRecord(job, text, { localMs, nodeMs, nowMs, startMs });
   job.turnMs = nowMs;
+  await closeLostTriggers(job, holder);
 
   const step = decide(record, { ...job, former: parseFormer(job, record), nowMs, startMs });
+  // With `none`, a due time would be missed behind a manual run.
+  const mayYield = job.catchUp !== 'none' || step.kind !== 'run' || step.delayMs > 0;
+  const unmoved = step.kind === 'sleep' ? step.record : record;
+  if (mayYield && (await serveTrigger(job, holder, () => runManually(job, holder, unmoved, nowMs))))
+    return atOnce;
   if (step.kind === 'sleep') {
-    const updated = JSON.stringify(step.record);
+    const updated = formatJobRecord(step.record);
     if (updated !== text) await file.write(holder, updated);
     const atMs = step.record.nextMs ?? Number.POSITIVE_INFINITY;
     // A record in the future may be deleted meanwhile.
@@ -148,33 +167,75 @@ function parseFormer(job: Schedule, { expression, timeZone }: ScheduleRecord): N
 }
 
 async function run(
-  { file, next, runner, task }: Schedule,
+  job: Schedule,
   holder: Holder,
   record: OpenRecord,
   nowMs: number,
 ): Promise<void> {
   const { attempts, openMs: dueMs } = record;
-  const started = { ...record, attempts: attempts + 1, nextMs: next(dueMs) };
-  const hungMs = Math.max(hungMsMin, (started.nextMs ?? Number.POSITIVE_INFINITY) - nowMs);
-  const reportHang = (): void => {
-    const text = `The run for ${formatTimestamp(dueMs)} has lasted ${Math.round(hungMs / 1000)} s, and later times wait for it; if it hangs, kill this process, and limit its runs with "runTimeoutMs"`;
-    runner.report({ error: new Error(text) });
-  };
-  const outcome = await file.attempt(holder, {
+  const started = { ...record, attempts: attempts + 1, nextMs: job.next(dueMs) };
+  await attempt(job, holder, {
     started,
+    dueMs,
+    nowMs,
     toEnded: (result) => ({
       ...(result.error === null ? closeTime(started) : started),
       last: { ...result, dueMs, attempt: started.attempts },
     }),
-    work: (given, attempt) => {
-      attempt.after(hungMs, reportHang);
+  });
+}
+
+/** Leaves the times of the schedule as they are. */
+const runManually = (
+  job: Schedule,
+  holder: Holder,
+  started: ScheduleRecord,
+  nowMs: number,
+): Promise<RunResult> =>
+  attempt(job, holder, { started, dueMs: null, nowMs, toEnded: () => started });
+
+type AttemptPlan = {
+  readonly started: ScheduleRecord;
+  /** `null` for a manual run. */
+  readonly dueMs: number | null;
+  readonly nowMs: number;
+  readonly toEnded: (result: RunResult) => ScheduleRecord;
+};
+
+async function attempt(
+  { file, runner, task }: Schedule,
+  holder: Holder,
+  { dueMs, nowMs, started, toEnded }: AttemptPlan,
+): Promise<RunResult> {
+  const { calendar, processName: worker } = runner.deps;
+  const startedMs = Math.floor(calendar.nowMs());
+  const hungMs = Math.max(hungMsMin, (started.nextMs ?? Number.POSITIVE_INFINITY) - nowMs);
+  const reportHang = (): void => {
+    const subject = dueMs === null ? 'A manual run' : `The run for ${formatTimestamp(dueMs)}`;
+    const text = `${subject} has lasted ${Math.round(hungMs / 1000)} s, and later times wait for it; if it hangs, kill this process, and limit its runs with "runTimeoutMs"`;
+    runner.report({ error: new Error(text) });
+  };
+  let ended: RunResult | undefined;
+  const outcome = await file.attempt(holder, {
+    started: { ...started, running: { worker, sinceMs: startedMs, token: holder.entry.token } },
+    toEnded: (result) => {
+      ended = result;
+      const timed = { ...result, startedMs, ...(dueMs !== null && { dueMs }) };
+      const record = { ...toEnded(result), running: undefined };
+      if (result.error === stoppedRunError) return record;
+      return { ...record, [result.error === null ? 'lastSuccess' : 'lastFailure']: timed };
+    },
+    work: (given, call) => {
+      call.after(hungMs, reportHang);
       // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
-      return task(Object.assign(given, { due: new Date(dueMs) }));
+      return task(
+        Object.assign(given, { due: new Date(dueMs ?? nowMs), isManual: dueMs === null }),
+      );
     },
   });
-  if (outcome.kind === 'done') return;
-  const setback = outcome.kind === 'failed' ? outcome : outcome.loss;
-  if (setback !== null) runner.report(setback);
+  const setback = outcome.kind === 'stopped' ? outcome.loss : outcome.kind === 'failed' && outcome;
+  if (setback) runner.report(setback);
+  return must(ended, 'an attempt that has returned has a result');
 }
 
 async function giveUp(
@@ -189,7 +250,10 @@ async function giveUp(
     record.last?.dueMs === dueMs
       ? record.last
       : { worker, endedMs: nowMs, error: 'It was interrupted', dueMs };
-  await file.write(holder, JSON.stringify({ ...closeTime(record), last, givenUp: last }));
+  await file.write(
+    holder,
+    formatJobRecord({ ...closeTime(record), running: undefined, last, givenUp: last }),
+  );
   const count = attempts === 1 ? '1 attempt' : `${attempts} attempts`;
   const text = `The run for ${formatTimestamp(dueMs)} is given up after ${count}, because a later time is due; with "catchUp: 'all'", later times would wait for it`;
   runner.report({ error: new Error(text) });

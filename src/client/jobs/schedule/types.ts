@@ -3,8 +3,10 @@ import type { CatchUp } from './due.ts';
 
 /** One attempt at one time of a schedule. */
 export type ScheduledRun = Run & {
-  /** The time that this run is for. It is the same in each attempt. */
+  /** The time that this run is for. It is the same in each attempt. For a manual run, it is the start. */
   readonly due: Date;
+  /** True if `Job.trigger` has requested this run. */
+  readonly isManual: boolean;
 };
 
 /** The options of `Namespace.schedule`. */

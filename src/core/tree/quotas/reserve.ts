@@ -38,7 +38,7 @@ export type FileShape = {
 };
 
 const queueEntry = /\/[0-9]{16}$/;
-const jobRecord = /\/\.(?:schedule|once|layout|share\/.+|failures\/[^/]+)$/;
+const jobRecord = /\/\.(?:schedule|once|layout|share\/.+|(?:failures|processes)\/[^/]+)$/;
 const checkpoint = /\/checkpoints(?:-\d+)?\/[^/]+$/;
 
 function classify({ path, valueBytes, lease }: FileShape): 'lock' | 'jobRecord' | null {

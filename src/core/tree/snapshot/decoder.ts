@@ -22,6 +22,7 @@ import {
   comparePathBytes,
   decodePathBytes,
   etcdPathBytesToKey,
+  isIndexed,
   isInEtcd,
   type Path,
   type PathBytes,
@@ -198,6 +199,7 @@ class TreeSnapshotDecoder {
   #fileCount = 0;
   #expiringFileCount = 0;
   #reserved = noReservedTotals;
+  readonly #indexedPaths: Path[] = [];
 
   constructor({ values = null, copies = false }: DecoderOptions) {
     this.#diskValues = values;
@@ -365,6 +367,7 @@ class TreeSnapshotDecoder {
     this.#reserved = countReserved(this.#reserved, { path: name, valueBytes: bodyBytes, lease }, 1);
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     this.#fileCount++;
+    if (isIndexed(name)) this.#indexedPaths.push(name);
     const key =
       header.etcd !== null && isInEtcd(name)
         ? (etcdPathBytesToKey(path) ?? reader.fail('a file under /etcd has no key'))
@@ -412,6 +415,7 @@ class TreeSnapshotDecoder {
     const tree = this.#finishTree();
     const etcd = this.#etcdReader?.finish() ?? null;
     if (typeof etcd === 'string') return this.#fail(etcd);
+    for (const path of this.#indexedPaths) tree.files.indexInitialPath(path);
     const files = new FileMap(tree.files, createEtcdFiles<File>(this.#etcdFiles));
     return {
       ...header.state,

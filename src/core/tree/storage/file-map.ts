@@ -79,6 +79,10 @@ export class FileMap<V = File> {
       : this.native.scan(position, isAfter);
   }
 
+  scanIndexed(position: Path, isAfter: boolean): Generator<Path | null, void> {
+    return this.native.scanIndexed(position, isAfter);
+  }
+
   scanEntries(position: Path, isAfter: boolean): Generator<EntryBatch<V> | null, void> {
     return this.#hasKeysFrom(position)
       ? this.#scanAllEntries(position, isAfter)

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/index.ts';
-import { comparePaths, type Path } from '../../paths/index.ts';
+import { comparePaths, isIndexed, type Path } from '../../paths/index.ts';
 import { ShardedMap } from './sharded-map.ts';
 import { chunkPathsMax, SortedPaths } from './sorted-paths.ts';
 import { type RetainedBytesEstimator, UndoChunk } from './undo.ts';
@@ -49,6 +49,8 @@ class LatestVersion<V> {
   /** The values that are not in `packed`. */
   readonly unpackedValues: ShardedMap<V>;
   readonly sortedPaths: SortedPaths<V>;
+  /** Those of `sortedPaths` for which `isIndexed` is true. */
+  readonly indexedPaths = new SortedPaths<never>();
   readonly packed: PackedValues<V> | null;
   readonly estimateRetainedBytes: RetainedBytesEstimator<V>;
   /** The last chunk of the undo log. */
@@ -87,10 +89,14 @@ class LatestVersion<V> {
     const old = values.get(path) ?? this.#takePacked(path);
     if (value !== undefined) {
       values.set(path, value);
-      if (old === undefined) sortedPaths.add(path);
+      if (old === undefined) {
+        sortedPaths.add(path);
+        if (isIndexed(path)) this.indexedPaths.add(path);
+      }
     } else if (old !== undefined) {
       values.delete(path);
       sortedPaths.delete(path);
+      if (isIndexed(path)) this.indexedPaths.deleteIfPresent(path);
     }
     const bytes = this.estimateRetainedBytes(old);
     this.lastUndoChunk = this.lastUndoChunk.recordWrite(path, old, bytes, value === undefined);
@@ -333,6 +339,29 @@ export class PathMap<V> {
       if (paths.length < count) return;
       [from, excludes] = [paths[count - 1] as Path, true];
     }
+  }
+
+  /**
+   * Like `scan`, but omits the paths for which `isIndexed` is false, except those that later versions have
+   * deleted.
+   */
+  *scanIndexed(position: Path, isAfter: boolean): Generator<Path | null, void> {
+    for (let from: Path | null = null; ;) {
+      yield* this.#detachFromUndoLogInSteps();
+      const [start, excludes] = [from ?? position, from !== null || isAfter];
+      const lost = this.#isLatest() ? null : this.#collectDifferences().deletedPaths;
+      from = minPath(
+        this.#latest.indexedPaths.cursorAt(start, excludes).path,
+        lost?.cursorAt(start, excludes).path ?? null,
+      );
+      if (from === null) return;
+      yield from;
+    }
+  }
+
+  /** Indexes a path that the map was created with. Later writes maintain the index themselves. */
+  indexInitialPath(path: Path): void {
+    this.#latest.indexedPaths.add(path);
   }
 
   /** Processes the later writes in steps, so that the next batch has few of them left to process. */

@@ -57,6 +57,10 @@ export class SortedPaths<V> {
     chunks.splice(nth + 1, 0, chunk.splice(half));
   }
 
+  deleteIfPresent(path: Path): void {
+    if (this.cursorAt(path, false).path === path) this.delete(path);
+  }
+
   /** The path must be present. */
   delete(path: Path): void {
     let chunk = this.#chunks[this.#lastDeleteChunkIndex];

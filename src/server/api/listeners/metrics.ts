@@ -6,6 +6,7 @@ import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
 import { type ClientPermissions, getDirectoryUsage, readSlots, type Server } from '../rpc/index.ts';
 import type { LimitScope } from './connection-limiter.ts';
+import { type JobScrape, jobGauges, scrapeJobs } from './job-metrics.ts';
 import {
   type LabelledValues,
   type MetricDefinition,
@@ -59,6 +60,7 @@ type Scrape = {
   readonly deps: MetricsDeps;
   /** The quotas of the directories that the scraper may read. */
   readonly quotas: readonly DirectoryQuotaUse[];
+  readonly jobs: JobScrape;
 };
 
 type Metric = MetricDefinition<Scrape>;
@@ -83,10 +85,12 @@ export class Metrics {
   ): Promise<string> {
     const deps = this.sources;
     const { node } = deps.server;
+    const jobs = await scrapeJobs(deps.server, permissions);
     const own = await this.#nodeMetricSet.render({
       status: node.status(),
       counts: node.counts(),
       deps,
+      jobs,
       quotas: permissions.node.view().quotas?.list() ?? [],
     });
     if (!deps.includesProcessMetrics || sharedProcessRegistry === null) return own;
@@ -198,6 +202,7 @@ export const gauges: readonly Metric[] = [
     read: ({ deps }) => valueOrNone(deps.server.host?.backupStatus() && seconds(deps.server.host.backupStatus()?.behindMs ?? 0)) },
   { name: 'doozer_backup_proved_seconds', help: 'Time since the backup was last verified by a test restore',
     read: ({ deps }) => secondsSince(deps, ({ provedMs }) => provedMs) },
+  ...jobGauges,
   { name: 'doozer_alarm', help: '1 for each active alarm', labels: ['alarm'],
     read: ({ deps }) => (deps.server.host?.alarms.active ?? []).map(({ name }) => [{ alarm: name }, 1]) },
 ];

@@ -91,6 +91,10 @@ class FilesInScope implements VisibleFiles {
     return this.#files.buildIndexes();
   }
 
+  scanIndexed(start: Path, isAfter: boolean): Generator<Path | null, void> {
+    return this.#files.scanIndexed(start, isAfter);
+  }
+
   *scan(start: Path, isAfter: boolean, within: string): Generator<Path | null, void> {
     for (const { pathOrPrefix, isExact } of this.#scope.readableRanges) {
       if (!pathOrPrefix.startsWith(within) && !within.startsWith(pathOrPrefix)) continue;

@@ -1,6 +1,5 @@
 // Reads the state of a job that workers share: who runs each shard, and why one stands still.
-import { limits, parseRecord } from '../../base/index.ts';
-import type { Client, WalkedFile } from '../../client/index.ts';
+import { getErrorCode, limits, parseRecord } from '../../base/index.ts';
 import {
   type Division,
   failuresDirectoryName,
@@ -16,10 +15,9 @@ import {
   toDivision,
   toShardName,
   workersDirectoryName,
-} from '../../core/locks/index.ts';
-import { maskSecretsInReason } from '../../core/secrets/index.ts';
-import { ignoreErrors } from '../errors.ts';
-import { walkPastDamage } from '../files/damaged.ts';
+} from '../locks/index.ts';
+import { maskSecretsInReason } from '../secrets/index.ts';
+import type { JobFile, JobSource } from './types.ts';
 
 export type ShardReport = {
   readonly name: string;
@@ -56,12 +54,17 @@ export type SharedJobReport = {
 const toBaseName = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 
 /** Returns `null` if `path` has no such job. */
-export async function readSharedJob(client: Client, path: string): Promise<SharedJobReport | null> {
+export async function readSharedJob(
+  source: JobSource,
+  path: string,
+): Promise<SharedJobReport | null> {
   const root = path === '/' ? '' : path;
-  const visitFiles = (glob: string, visit: (file: WalkedFile) => void) =>
-    walkPastDamage(client, glob, visit).catch(ignoreErrors('ERR_ACCESS_DENIED'));
-  const walk = async (glob: string): Promise<WalkedFile[]> => {
-    const found: WalkedFile[] = [];
+  const visitFiles = (glob: string, visit: (file: JobFile) => void) =>
+    source(glob, visit).catch((error: unknown) => {
+      if (getErrorCode(error) !== 'ERR_ACCESS_DENIED') throw error;
+    });
+  const walk = async (glob: string): Promise<JobFile[]> => {
+    const found: JobFile[] = [];
     await visitFiles(glob, (file) => found.push(file));
     return found;
   };
@@ -134,7 +137,7 @@ export async function readSharedJob(client: Client, path: string): Promise<Share
 /** Returns all names in order, and those of them that get no shard. */
 async function listNames(
   { count, each }: Division,
-  walk: (glob: string) => Promise<WalkedFile[]>,
+  walk: (glob: string) => Promise<JobFile[]>,
 ): Promise<{ names: Set<string>; excluded: ReadonlySet<string> }> {
   if (each === undefined)
     return {
@@ -142,7 +145,7 @@ async function listNames(
       excluded: new Set(),
     };
   const files = await walk(each);
-  const toName = ({ path }: WalkedFile): string => toShardName(each, path);
+  const toName = ({ path }: JobFile): string => toShardName(each, path);
   const byAge = files.toSorted((a, b) => a.created - b.created).map(toName);
   const names = new Set(files.map(toName));
   return { names, excluded: names.difference(new Set(byAge.filter(isShardName).slice(0, count))) };

@@ -1,0 +1,131 @@
+// Implements `Namespace.job`.
+import { ClusterError } from '../../../base/index.ts';
+import {
+  type FoundJob,
+  type JobResult,
+  type JobStatus,
+  readJobs,
+} from '../../../core/jobs/index.ts';
+import { parsePath, pathSyntaxHint } from '../../../core/paths/index.ts';
+import {
+  badPathError,
+  type CallOptions,
+  callRules,
+  captureOptions,
+  type WaitOptions,
+} from '../../common/index.ts';
+import { del, when } from '../../data/index.ts';
+import { withTimeout } from '../../transport/index.ts';
+import type { JobDeps } from '../types.ts';
+import { requestRun } from './trigger.ts';
+
+/** A job of `schedule`, `once` or `share`, which any process may run. */
+export type Job = {
+  /**
+   * Returns the state of the job, or `null` if there is none at this path.
+   *
+   * @throws ERR_ACCESS_DENIED without permission to read the job.
+   */
+  readonly status: (options?: CallOptions) => Promise<JobStatus | null>;
+  /**
+   * Runs a schedule's function now, in one of its processes, and resolves with the result. If the function throws, the
+   * result has an `error`, and the run is not repeated. It waits for a run that is in progress, and the times of the
+   * schedule stay as they are. There is no timeout by default. A run that has started continues if you cancel the call.
+   *
+   * @throws ERR_NO_ENTRY if the schedule does not exist, or has no connected process; ERR_BAD_ARGUMENT for another kind of
+   * job; ERR_OUTCOME_UNKNOWN if the process is lost during the run.
+   */
+  readonly trigger: (options?: WaitOptions) => Promise<JobResult>;
+  /**
+   * Forgets a schedule that has no process. Returns false if there is no job at this path.
+   *
+   * @throws ERR_BAD_ARGUMENT if the schedule may have a process, and for `once` and `share`, which would repeat their work.
+   */
+  readonly remove: (options?: CallOptions) => Promise<boolean>;
+};
+
+/** @param deps  those of the root namespace. `givenPath` is the same job in the caller's. */
+export function openJob(deps: JobDeps, path: string, givenPath: string): Job {
+  if (parsePath(path) === null) throw badPathError(givenPath, pathSyntaxHint);
+  return {
+    status: async (options = {}) => {
+      const found = await findJob(deps, path, captureOptions(options, callRules));
+      return found && { ...found.status, path: givenPath };
+    },
+    trigger: async (options = {}) => {
+      const action = `Cannot run the job "${path}"`;
+      return withTimeout(deps.clock, action, captureOptions(options, callRules), async (bounds) => {
+        checkTriggerable(action, (await findJob(deps, path, bounds))?.status);
+        return requestRun(deps, action, path, bounds);
+      });
+    },
+    remove: async (options = {}) => remove(deps, path, captureOptions(options, callRules)),
+  };
+}
+
+async function findJob(
+  { calendar, client }: JobDeps,
+  path: string,
+  options: CallOptions,
+): Promise<FoundJob | null> {
+  const jobs = await readJobs(
+    async (glob, visit) => {
+      for await (const file of client.walk(glob, options)) visit(file);
+    },
+    { selection: path, isExact: true, nowMs: calendar.nowMs() },
+  );
+  // A path may have served another kind of job before.
+  return jobs.find(({ status }) => status.kind === 'schedule') ?? jobs.at(-1) ?? null;
+}
+
+function checkTriggerable(action: string, status: JobStatus | undefined): void {
+  if (status === undefined)
+    throw new ClusterError(
+      'ERR_NO_ENTRY',
+      `${action}: there is no such job; "doozer jobs" lists them`,
+    );
+  if (status.kind !== 'schedule')
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `${action}: it is a job of "${status.kind}", and only a schedule can be run by hand`,
+    );
+  if (status.processes === null)
+    throw new ClusterError(
+      'ERR_NO_ENTRY',
+      `${action}: its last process had release 0.11.0, which cannot run a job by hand; upgrade the library in its program`,
+    );
+  if (status.processes.length === 0)
+    throw new ClusterError('ERR_NO_ENTRY', `${action}: no process runs it; start its program`);
+}
+
+async function remove(deps: JobDeps, path: string, options: CallOptions): Promise<boolean> {
+  for (;;) {
+    const found = await findJob(deps, path, options);
+    if (found === null) return false;
+    const { record, status } = found;
+    const refusal = explainRefusal(status);
+    if (refusal !== null || record === null)
+      throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot remove the job "${path}": ${refusal}`);
+    const compares = [when.changed(record.path, '=', record.revision)];
+    const { succeeded } = await deps.client.transact(
+      { compares, ifTrue: [del(record.path)] },
+      options,
+    );
+    if (succeeded) return true;
+  }
+}
+
+/** Returns why the job must stay, or `null` if it may be removed. */
+function explainRefusal({ kind, path, processes, running, state }: JobStatus): string | null {
+  const deletion = `"doozer rm -r ${path}"`;
+  if (kind === 'once')
+    return `its record keeps the work from running twice; if no program calls it any more, delete it with ${deletion}`;
+  if (kind === 'share')
+    return `its shards would lose their checkpoints; if no program runs it any more, delete it with ${deletion}`;
+  const worker = running?.worker ?? processes?.[0];
+  if (worker !== undefined)
+    return `the process ${JSON.stringify(worker)} runs it; take the schedule out of that program first`;
+  if (processes === null && state !== 'overdue')
+    return 'a process of release 0.11.0 may still run it; stop that, and try again once the job is overdue';
+  return null;
+}

@@ -1,0 +1,187 @@
+// Announces that this process runs a schedule, and follows the requests for a manual run. The schedule works without it.
+import { getErrorCode, limits } from '../../../base/index.ts';
+import {
+  parseTrigger,
+  processesDirectoryName,
+  processSuffix,
+  recentProcessSuffix,
+  type Trigger,
+  triggerSuffix,
+} from '../../../core/locks/index.ts';
+import { forwardAbort, pause } from '../../../io/async/index.ts';
+import { del, type KnownFile, put, streamChanges, when } from '../../data/index.ts';
+import { childPath } from '../../locks/index.ts';
+import { isOutage, isShortage, isTemporary, retryDelayMs } from '../../transport/index.ts';
+import type { Runner } from '../runner.ts';
+import type { LeaseGroup } from './process-leases.ts';
+
+/** How long a stopping job waits for the cluster to confirm that it has left. */
+const leaveMs = 500;
+/** Lets a deletion of the job's directory finish before the files return. */
+const returnMs = 1000;
+/** Earlier failures pass without a report, because a missing permission ends the job meanwhile. */
+const reportedFailureCount = 3;
+/** The interval at which a schedule without a watch looks for requests. */
+const pollMs = 60_000;
+
+export type PendingTrigger = {
+  readonly file: { readonly path: string; readonly revision: number; readonly lease: number };
+  readonly phase: Trigger['phase'];
+};
+
+export class Presence {
+  readonly #runner: Runner;
+  readonly #directory: string;
+  readonly #leases: LeaseGroup;
+  readonly #serial: number;
+  readonly #left = new AbortController();
+  readonly #triggerByPath = new Map<string, PendingTrigger>();
+  #requested = new AbortController();
+  #processId: string | null = null;
+
+  /** Starts to announce the process. The caller must call `leave`. */
+  constructor(runner: Runner) {
+    this.#runner = runner;
+    this.#directory = childPath(runner.path, processesDirectoryName);
+    const { processLeases } = runner.deps;
+    const { group, serial } = processLeases.join();
+    this.#leases = group;
+    this.#serial = serial;
+    void this.#maintain(processLeases.scheduleCount <= limits.watchedSchedulesMax);
+  }
+
+  /** Names the files of this process. `null` until it has leases. */
+  get processId(): string | null {
+    return this.#processId;
+  }
+
+  /** Aborted while a manual run is requested. */
+  get requested(): AbortSignal {
+    return this.#requested.signal;
+  }
+
+  /** Returns the oldest request in this phase. It may be outdated, so a write to it needs its revision. */
+  findTrigger(phase: Trigger['phase']): PendingTrigger | undefined {
+    return this.#triggerByPath.values().find((trigger) => trigger.phase === phase);
+  }
+
+  /** Forgets a request that has changed, until the watch reports the change. */
+  dismiss(trigger: PendingTrigger): void {
+    const { path } = trigger.file;
+    if (this.#triggerByPath.get(path) === trigger) this.#triggerByPath.delete(path);
+    this.#updateRequested();
+  }
+
+  async leave(): Promise<void> {
+    const { clock, connections } = this.#runner.deps;
+    this.#left.abort(null);
+    const isLast = this.#leases.leave();
+    if (connections.isClosed) return;
+    const confirmed = new AbortController();
+    const onSettled = (): void => confirmed.abort(null);
+    (isLast ? this.#leases.release() : this.#withdraw()).then(onSettled, onSettled);
+    await pause(clock, leaveMs, confirmed.signal);
+  }
+
+  /** Takes this schedule's files off the leases, which the client's other schedules still use. */
+  async #withdraw(): Promise<void> {
+    const { client, processName } = this.#runner.deps;
+    if (this.#processId === null) return;
+    const [connected, recent] = this.#toPaths(this.#processId);
+    const ifTrue = [del(connected), put(recent, processName, { ttlMs: limits.jobAbsenceMs })];
+    await client.cleanups.runWithBackgroundRetries(Symbol(connected), () =>
+      client.transact({ compares: [when.exists(connected)], ifTrue }),
+    );
+  }
+
+  #toPaths(processId: string): [connected: string, recent: string] {
+    const start = childPath(this.#directory, processId);
+    return [start + processSuffix, start + recentProcessSuffix];
+  }
+
+  async #maintain(mayWatch: boolean): Promise<void> {
+    const runner = this.#runner;
+    const { clock, prng } = runner.deps;
+    const { signal } = this.#left;
+    for (let failures = 0; !signal.aborted;) {
+      try {
+        await this.#announce(mayWatch);
+        failures = 0;
+        await pause(clock, returnMs, signal);
+      } catch (error) {
+        await pause(
+          clock,
+          retryDelayMs(failures, prng, isTemporary(error) ? 'outage' : 'failure'),
+          signal,
+        );
+        // The schedule's own requests report an outage and a full quota.
+        const isExplained =
+          isOutage(error) || isShortage(error) || getErrorCode(error) === 'ERR_NO_LEASE';
+        if (++failures === reportedFailureCount && !isExplained && !runner.stopped.aborted) {
+          const text = 'Its process cannot announce itself, so the job cannot be run by hand';
+          runner.report({ error: new Error(text, { cause: error }) });
+        }
+      }
+    }
+  }
+
+  /** Writes the files, and follows their directory until they are gone. */
+  async #announce(mayWatch: boolean): Promise<void> {
+    const { client, clock, processName } = this.#runner.deps;
+    const { connected: lease, recentId } = await this.#leases.acquire();
+    if (this.#left.signal.aborted) return;
+    // Two calls of one client for the same job must not share their files.
+    const processId = `${lease.id}-${this.#serial}`;
+    this.#processId = processId;
+    const [connected, recent] = this.#toPaths(processId);
+    await client.transact({
+      ifTrue: [
+        put(connected, processName, { lease }),
+        put(recent, processName, { lease: recentId }),
+      ],
+    });
+    const ended = new AbortController();
+    for (const cause of [this.#left.signal, lease.lost]) forwardAbort(ended, cause);
+    const { signal } = ended;
+    const glob = childPath(this.#directory, '*');
+    try {
+      while (!signal.aborted) {
+        for await (const changes of streamChanges(
+          client,
+          glob,
+          { signal },
+          client.waitForOutageEnd,
+        )) {
+          for (const change of changes) {
+            if (change.kind === 'all') {
+              if (!change.files.some(({ path }) => path === connected)) return;
+              this.#triggerByPath.clear();
+              for (const file of change.files) this.#addIfTrigger(file);
+            } else if (change.kind === 'set') this.#addIfTrigger(change);
+            else if (change.path === connected) return;
+            else this.#triggerByPath.delete(change.path);
+          }
+          this.#updateRequested();
+          if (!mayWatch) break;
+        }
+        await pause(clock, pollMs, signal);
+      }
+    } finally {
+      ended.abort(null);
+    }
+  }
+
+  #addIfTrigger(file: KnownFile): void {
+    const { lease = 0, path, revision } = file;
+    if (!path.endsWith(triggerSuffix)) return;
+    // A copy has no lease, and no caller waits for it.
+    const trigger = lease === 0 ? null : parseTrigger(file.text());
+    if (trigger === null) this.#triggerByPath.delete(path);
+    else this.#triggerByPath.set(path, { file: { lease, path, revision }, phase: trigger.phase });
+  }
+
+  #updateRequested(): void {
+    if (this.findTrigger('requested') !== undefined) this.#requested.abort(null);
+    else if (this.#requested.signal.aborted) this.#requested = new AbortController();
+  }
+}

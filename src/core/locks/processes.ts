@@ -1,0 +1,40 @@
+// The files with which the processes of a schedule announce themselves, and take requests for a run.
+// All have a lease or a ttl, and no run depends on them.
+import { parseRecord } from '../../base/index.ts';
+import { isRunResult, type RunResult } from './schedule.ts';
+
+/** A directory in that of the job. */
+export const processesDirectoryName = '.processes';
+/** The file contains the name of a process, and exists while that is connected. */
+export const processSuffix = '.process';
+/** The file outlasts that by `limits.jobAbsenceMs`, so no clock is needed to tell how long a process is gone. */
+export const recentProcessSuffix = `.recent${processSuffix}`;
+export const triggerSuffix = '.trigger';
+
+/** A request for a manual run. Its file is on the caller's lease. */
+export type Trigger =
+  | { readonly phase: 'requested' }
+  /** `processId` is the name of the process's file, without its suffix. */
+  | { readonly phase: 'started'; readonly processId: string }
+  | { readonly phase: 'ended'; readonly result: RunResult }
+  /** The process that started it has lost the lock, and has left no result. */
+  | { readonly phase: 'lost' };
+
+export const formatTrigger = (trigger: Trigger): string => JSON.stringify(trigger);
+
+/** Returns `null` for a damaged file. */
+export function parseTrigger(text: string): Trigger | null {
+  const { phase, processId, result } = parseRecord(text) ?? {};
+  if (phase === 'requested' || phase === 'lost') return { phase };
+  if (phase === 'started' && typeof processId === 'string') return { phase, processId };
+  return phase === 'ended' && isRunResult(result) ? { phase, result } : null;
+}
+
+/** Returns false for a copy of such a file, which has no lease. */
+export const isConnectedProcess = ({
+  path,
+  lease = 0,
+}: {
+  path: string;
+  lease?: number;
+}): boolean => lease !== 0 && path.endsWith(processSuffix) && !path.endsWith(recentProcessSuffix);

@@ -1,0 +1,100 @@
+// The metrics of jobs. Every scrape gets the totals, and only a reader of a job gets its path.
+import { setImmediate } from 'node:timers/promises';
+import { decodeUtf8, limits } from '../../../base/index.ts';
+import {
+  type JobFile,
+  type JobSource,
+  type JobStatus,
+  readJobs,
+  statesByKind,
+} from '../../../core/jobs/index.ts';
+import { scheduleFileName } from '../../../core/locks/index.ts';
+import { compileGlob, type Path } from '../../../core/paths/index.ts';
+import { type File, listMatches } from '../../../core/tree/index.ts';
+import type { ClientPermissions, Server } from '../rpc/index.ts';
+import type { LabelledValues, MetricDefinition } from './metric-set.ts';
+
+/** The files that are examined before other work may run. */
+const stepsPerSlice = 512;
+
+export type JobScrape = {
+  readonly all: readonly JobStatus[];
+  /** Those that the scraper may read, up to the limit. */
+  readonly named: readonly JobStatus[];
+};
+
+export async function scrapeJobs(
+  server: Server,
+  permissions: ClientPermissions,
+): Promise<JobScrape> {
+  const nowMs = server.host?.wallClockMs() ?? Date.now();
+  const found = await readJobs(createSource(server), { selection: '/', nowMs });
+  const all = found.map(({ status }) => status);
+  const scope = permissions.scope();
+  const named = all
+    .filter(
+      ({ path }) =>
+        scope?.mayRead(`${path === '/' ? '' : path}/${scheduleFileName}` as Path) ?? true,
+    )
+    .sort((a, b) => Number(b.needsAttention) - Number(a.needsAttention));
+  return { all, named: named.slice(0, limits.jobMetricsMax) };
+}
+
+function createSource({ node }: Server): JobSource {
+  let steps = 0;
+  return async (text, visit) => {
+    const glob = compileGlob(text);
+    if (glob === null) return;
+    let after: Path | null = null;
+    for (let isDone = false; !isDone;) {
+      isDone = true;
+      // Each slice reads the current tree, because an older one is slow to search.
+      for (const step of listMatches(node.view(), glob).stepsAfter(after)) {
+        if (step === null) continue;
+        if (step.item !== null) visit(toJobFile(step.item.path, step.item.file));
+        if (++steps % stepsPerSlice !== 0) continue;
+        after = step.lastExaminedPath;
+        isDone = false;
+        break;
+      }
+      if (!isDone) await setImmediate();
+    }
+  };
+}
+
+function toJobFile(path: Path, file: File): JobFile {
+  const { changed: revision, created, lease, wallSeconds } = file;
+  const text = (): string => {
+    try {
+      return decodeUtf8(file.body);
+    } catch {
+      // The value is damaged on the disk, which has an alarm of its own.
+      return '';
+    }
+  };
+  return {
+    path,
+    created,
+    revision,
+    lease,
+    by: wallSeconds ? { time: wallSeconds * 1000 } : null,
+    text,
+  };
+}
+
+/** Includes the zeros, so that a total exists before it rises. */
+function countByState(jobs: readonly JobStatus[]): LabelledValues {
+  const groups = Map.groupBy(jobs, ({ kind, state }) => `${kind} ${state}`);
+  return Object.entries(statesByKind).flatMap(([kind, states]) =>
+    states.map((state) => [{ kind, state }, groups.get(`${kind} ${state}`)?.length ?? 0] as const),
+  );
+}
+
+// biome-ignore format: the table is easier to read with one metric per row.
+export const jobGauges: readonly MetricDefinition<{ readonly jobs: JobScrape }>[] = [
+  { name: 'doozer_jobs', help: 'Number of jobs, without the finished steps of once', labels: ['kind', 'state'], read: ({ jobs }) => countByState(jobs.all) },
+  { name: 'doozer_job_state', help: '1 for the current state of each job that the scraper may read', labels: ['path', 'kind', 'state'],
+    read: ({ jobs }) => jobs.named.map(({ kind, path, state }) => [{ path, kind, state }, 1]) },
+  { name: 'doozer_job_last_success_timestamp_seconds', help: 'End of the last successful run of each schedule that the scraper may read, as Unix time', labels: ['path'],
+    read: ({ jobs }) => jobs.named.flatMap(({ kind, lastSuccess, path }) => (kind === 'schedule' && lastSuccess ? [[{ path }, lastSuccess.endedMs / 1000]] : [])) },
+];
