@@ -24,6 +24,9 @@ const outcomes = [
   { path: '/jobs/stopped', state: 'no process', alert: 'DoozerJobWithoutProcess' },
 ];
 
+const untilTrue = (what: string, withinMs: number, isTrue: () => Promise<boolean>) =>
+  until(what, withinMs, async () => (await isTrue()) || null, 1000);
+
 export async function drill(
   scratch: Scratch,
   reporter: Reporter,
@@ -52,7 +55,7 @@ export async function drill(
     return new Program(scratch, `${name}-${++count}`, command);
   };
   const waitForProcess = (path: string) =>
-    until(`a process of ${path}`, minuteMs, async () =>
+    untilTrue(`a process of ${path}`, minuteMs, async () =>
       Boolean((await client.job(path).status())?.processes?.length),
     );
 
@@ -73,7 +76,7 @@ export async function drill(
   await waitForProcess('/jobs/stopped');
   await stopped.stop('SIGKILL');
 
-  await until(
+  await untilTrue(
     'the deployed job to run',
     2 * minuteMs,
     async () => (await client.job('/jobs/deployed').status())?.state === 'running',
@@ -91,7 +94,7 @@ export async function drill(
   for (const { alert, path, state } of outcomes) {
     const isFiring = async () =>
       (await query(`ALERTS{alertname="${alert}",alertstate="firing"}`)).length > 0;
-    await until(`the alert ${alert}`, 9 * minuteMs, isFiring, 2000);
+    await untilTrue(`the alert ${alert}`, 9 * minuteMs, isFiring);
     const states = (await query(`doozer_job_state{path="${path}"}`)).map(
       (labels) => labels['state'],
     );
@@ -134,6 +137,6 @@ async function startPrometheus(
     return data.result.map(({ metric }) => metric);
   };
   const hasAll = async () => (await query('doozer_ready == 1')).length === targets.length;
-  await until('Prometheus to scrape all nodes', 2 * minuteMs, hasAll, 1000);
+  await untilTrue('Prometheus to scrape all nodes', 2 * minuteMs, hasAll);
   return query;
 }

@@ -60,7 +60,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     );
     const page = await site.open('/$jobs');
     const error = 'bdi:text-is("<i>no</i> postgres://app:(hidden)@db")';
-    await page.waitForSelector(`[data-label="last result"] ${error}`);
+    await page.waitForSelector(`[data-label="last failure"] ${error}`);
     await expectToFit(page);
     await expectAccessible(page);
     await page.click('.rows th a:text-is("/jobs/failing")');

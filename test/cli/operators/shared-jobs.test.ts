@@ -78,7 +78,7 @@ it('shows the last result and the next time of a schedule, and a step that ran o
     );
   stop.abort();
   await Promise.all(running);
-  expect(JSON.parse((await run('locks /timed/often --json')).output).state).toBe('overdue');
+  expect(JSON.parse((await run('locks /timed/often --json')).output).state).toBe('failing');
 });
 
 it('shows the time that a schedule has given up', async () => {
