@@ -112,6 +112,7 @@ const membersWithoutSignal = [
   'on',
   'off',
   'namespace',
+  'job',
 ];
 
 /** Writes that are sent with a request number. */

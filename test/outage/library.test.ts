@@ -32,6 +32,7 @@ const offlineCalls = [
     'Admin.beginChange',
     'Admin.getChangeId',
     'Admin.recordsPurposes',
+    'Namespace.job',
     'Lease.leftMs',
     'NamedShard.progress',
   ],

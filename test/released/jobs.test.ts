@@ -172,3 +172,22 @@ describe.each([
     expect(events).toEqual([first, second].flatMap((one) => [`${one} starts`, `${one} ends`]));
   });
 });
+
+it('lists a schedule of the latest release, and runs it by hand only in a current process', async () => {
+  const path = '/listed';
+  const job = clients.current.job(path);
+  const start = (version) =>
+    startWorker((options) => clients[version].schedule(path, '0 3 29 2 *', () => {}, options));
+  const expectProcesses = (processes) =>
+    eventually(async () => expect(await job.status()).toMatchObject({ state: 'waiting', processes }));
+  const stopCurrent = start('current');
+  await expectProcesses([expect.any(String)]);
+  expect(await job.trigger()).toMatchObject({ error: null });
+  await stopCurrent();
+  await expectProcesses([]);
+  const stopReleased = start('released');
+  await expectProcesses(null);
+  await expect(job.trigger()).rejects.toThrow('0.11.0');
+  await expect(job.remove()).rejects.toThrow('0.11.0');
+  await stopReleased();
+});

@@ -60,6 +60,14 @@ export const requestRows: Record<string, LibraryRow> = {
     (client) => client.leader(stored.election, { local: true }),
     true,
   ),
+  'Job.status': reading(async (client) => (await client.job('/no-job').status()) === null),
+  'Job.remove': reading(async (client) => !(await client.job('/no-job').remove())),
+  'Job.trigger': reading((client) =>
+    client
+      .job('/no-job')
+      .trigger()
+      .catch((error) => error.code === 'ERR_NO_ENTRY' || Promise.reject(error)),
+  ),
   'Admin.quotas': reading(async (client) => Array.isArray(await client.admin.quotas()), true),
   'Admin.usage': reading(async (client) => (await client.admin.usage(stored.file, 0)).length, true),
   'Admin.leases': reading(

@@ -131,7 +131,7 @@ export const commandRows: Rows = {
   ...reads(['web'], 'services --admin ADDRESS', 'route'),
   ...reads(['8080'], 'services web --admin ADDRESS'),
   ...reads(['127.1.'], 'members', 'status', 'log-level', 'log-level error all'),
-  ...reads(['status 0'], 'rev', 'self', 'clients', 'lost-keys', 'quota'),
+  ...reads(['status 0'], 'rev', 'self', 'jobs', 'clients', 'lost-keys', 'quota'),
 
   ...writes(
     'put DIR/new value',
