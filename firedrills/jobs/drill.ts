@@ -37,7 +37,7 @@ export async function drill(
   scratch.atEnd(() => client.close());
   const query = await startPrometheus(scratch, addresses);
 
-  const due = new Date(Date.now() + 20_000);
+  const due = new Date();
   const expression = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
   let count = 0;
   const start = (name: string, behaviour: WorkerSettings['behaviour'], cron = expression) => {
@@ -59,23 +59,20 @@ export async function drill(
       Boolean((await client.job(path).status())?.processes?.length),
     );
 
-  // With this record, the run for yesterday hangs, and today's waits for it.
-  const sinceMs = due.getTime() - 1.5 * dayMs;
-  const record = { expression, timeZone: 'UTC', sinceMs, throughMs: sinceMs, attempts: 0 };
-  for (const name of ['hung', 'broken'])
-    await client.setJson(`/jobs/${name}/.schedule`, {
-      ...record,
-      openMs: null,
-      nextMs: null,
-      last: null,
-    });
+  // Each job has missed today's time. The hung one runs for yesterday first, so today's waits for it.
+  for (const [name, days] of Object.entries({ hung: 1.5, broken: 0.5, deployed: 0.5 })) {
+    const sinceMs = due.getTime() - days * dayMs;
+    const times = { sinceMs, throughMs: sinceMs, openMs: null, nextMs: null };
+    const record = { expression, timeZone: 'UTC', ...times, attempts: 0, last: null };
+    await client.setJson(`/jobs/${name}/.schedule`, record);
+  }
   start('hung', 'hangs');
   start('broken', 'throws');
   const stopped = start('stopped', 'works', `0 ${(due.getUTCHours() + 12) % 24} * * *`);
-  let deployed = start('deployed', 'works');
   await waitForProcess('/jobs/stopped');
   await stopped.stop('SIGKILL');
 
+  let deployed = start('deployed', 'works');
   await untilTrue(
     'the deployed job to run',
     2 * minuteMs,

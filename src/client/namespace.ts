@@ -865,7 +865,6 @@ export class Namespace {
       revision: this.revision.bind(this),
       set: this.set.bind(this),
       stat: this.stat.bind(this),
-      transact: this.transact.bind(this),
     };
     registerChangesSource(client, {
       walk: (...args) => this.#walk(...args),

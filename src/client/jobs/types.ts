@@ -1,7 +1,7 @@
 import type { Prng } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { CallOptions, EventOptions, ReadOptions } from '../common/index.ts';
-import type { Decision, FileStat, LeaseOptions, Transaction } from '../data/index.ts';
+import type { EventOptions, ReadOptions } from '../common/index.ts';
+import type { FileStat, LeaseOptions } from '../data/index.ts';
 import type {
   CampaignOptions,
   Leadership,
@@ -59,7 +59,6 @@ export type JobClient = QueueClient & {
     body: Uint8Array | string,
     options: LeaseOptions & Partial<Fenced>,
   ): Promise<number>;
-  transact(transaction: Transaction, options: CallOptions & Fenced): Promise<Decision>;
   stat(path: string, options: ReadOptions): Promise<FileStat | null>;
 };
 

@@ -23,7 +23,8 @@ export class ClientLeases {
     this.#keepAlives = keepAlives;
   }
 
-  async grant(lengthMs: number, options: GrantOptions): Promise<HeldLease> {
+  /** @param isObserved  true if the caller handles a loss, even one that precedes the result. */
+  async grant(lengthMs: number, options: GrantOptions, isObserved = false): Promise<HeldLease> {
     checkLeaseLength(lengthMs, 'lengthMs');
     const request = { kind: 'grant', lengthMs, window: 0 } as const;
     const action = `Cannot grant a lease of ${lengthMs} ms`;
@@ -31,7 +32,8 @@ export class ClientLeases {
     const { lease: id, leftMs } = await this.#requests.runCall(request, call);
     // L3: any attempt may have granted the lease, so count from when the first was sent.
     const goodUntilMs = call.sentAt.firstMs + Math.min(leftMs, lengthMs);
-    return this.createHeldLease(id, lengthMs, goodUntilMs, options.keep !== false, warnOfExpiry);
+    const onExpiry = isObserved ? undefined : warnOfExpiry;
+    return this.createHeldLease(id, lengthMs, goodUntilMs, options.keep !== false, onExpiry);
   }
 
   /** Grants a lease that this client neither renews nor revokes by itself, and returns its id. */

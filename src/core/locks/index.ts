@@ -18,7 +18,6 @@ export {
   processesDirectoryName,
   processSuffix,
   recentProcessSuffix,
-  type Trigger,
   triggerSuffix,
 } from './processes.ts';
 export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';

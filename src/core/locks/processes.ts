@@ -11,22 +11,17 @@ export const processSuffix = '.process';
 export const recentProcessSuffix = `.recent${processSuffix}`;
 export const triggerSuffix = '.trigger';
 
-/** A request for a manual run. Its file is on the caller's lease. */
-export type Trigger =
-  | { readonly phase: 'requested' }
-  /** `processId` is the name of the process's file, without its suffix. */
-  | { readonly phase: 'started'; readonly processId: string }
-  | { readonly phase: 'ended'; readonly result: RunResult }
-  /** The process that started it has lost the lock, and has left no result. */
-  | { readonly phase: 'lost' };
+/** A request for a manual run. Its file is on the caller's lease, then on that of the lock, and then has a ttl. */
+type Trigger =
+  | { readonly phase: 'requested' | 'started' }
+  | { readonly phase: 'ended'; readonly result: RunResult };
 
 export const formatTrigger = (trigger: Trigger): string => JSON.stringify(trigger);
 
 /** Returns `null` for a damaged file. */
 export function parseTrigger(text: string): Trigger | null {
-  const { phase, processId, result } = parseRecord(text) ?? {};
-  if (phase === 'requested' || phase === 'lost') return { phase };
-  if (phase === 'started' && typeof processId === 'string') return { phase, processId };
+  const { phase, result } = parseRecord(text) ?? {};
+  if (phase === 'requested' || phase === 'started') return { phase };
   return phase === 'ended' && isRunResult(result) ? { phase, result } : null;
 }
 

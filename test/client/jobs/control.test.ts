@@ -1,5 +1,7 @@
 // `client.job`: the processes of a schedule, manual runs and removal.
 import { beforeEach, describe, expect, it } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { ProcessLeases } from '../../../src/client/jobs/index.ts';
 import { waitForAbort } from '../../../src/io/async/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { World } from '../world.ts';
@@ -53,16 +55,26 @@ const readStatus = async (path = '/job') => (await ask('status', path)).value;
 const sleep = (ms) => new Promise((resolve) => world.clock.after(ms, resolve));
 
 describe('the processes of a schedule', () => {
-  it('are missed five minutes after the last one has gone', async () => {
+  it('are missed when the lease that outlasts the last one has expired', async () => {
+    const renewed = new Set();
+    world.nodes[0].fate = ({ kind, leases }) => {
+      if (kind === 'keepAlive') for (const id of leases) renewed.add(id);
+      return 'answer';
+    };
     const [a, b] = [start('a'), start('b')];
-    await advance(1);
+    await advance(18, 1000);
     expect(await readStatus()).toMatchObject({ state: 'waiting', processes: ['a', 'b'] });
-    await advance(400, 2000);
     void a.client.close();
     b.stop();
-    await advance(290, 5000);
+    await advance(1);
+    world.originMs += 600_000;
     expect(await readStatus()).toMatchObject({ state: 'waiting', processes: [] });
-    await advance(30, 5000);
+    const operator = world.client();
+    for await (const { lease } of operator.walk('/job/.processes/*')) {
+      expect(renewed).toContain(lease);
+      expect(await operator.renew(lease)).toBeGreaterThanOrEqual(300_000);
+      await operator.revoke(lease);
+    }
     expect(await readStatus()).toMatchObject({ state: 'no process', needsAttention: true });
     expect(warnings).toEqual([]);
   });
@@ -86,6 +98,12 @@ describe('the processes of a schedule', () => {
     await advance(3);
     expect((await readStatus()).processes).toEqual(['a']);
   });
+});
+
+it('starts another pair of leases before one is full', () => {
+  const leases = new ProcessLeases(null, world.clock);
+  const groups = Array.from({ length: limits.leaseFilesMax + 1 }, () => leases.join().group);
+  expect([new Set(groups.slice(0, 1000)).size, new Set(groups).size]).toEqual([1, 2]);
 });
 
 describe('trigger', () => {

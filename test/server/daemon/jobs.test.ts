@@ -34,7 +34,10 @@ test('seeing a job needs read permission, and running or removing it write permi
   expect(await stranger.scrape()).not.toContain('/jobs/mail');
   expect(await reader.scrape()).toContain('doozer_job_state{path="/jobs/mail"');
   await expect(reader.job.trigger()).rejects.toMatchObject(denied);
-  expect(await owner.job.trigger()).toMatchObject({ error: null });
+  // A process cannot use the lease of another account.
+  const operator = await nodes.clientWith({ addresses: [address], secret: secrets.rw });
+  for (const job of [owner.job, operator.job('/jobs/mail')])
+    expect(await job.trigger()).toMatchObject({ error: null });
   stop.abort();
   await running;
   await expect.poll(countProcesses).toBe(0);

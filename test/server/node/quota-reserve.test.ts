@@ -56,7 +56,7 @@ describe.each(['cluster', 'directory'])('at the quota of a %s', (kind) => {
   test.each([
     ['a lock', lock(), 'ok'],
     ['a lease', { kind: 'grant', lengthMs: 5000, window: 0 }, 'ok'],
-    ...['.schedule', '.once', '.layout', '.share/plan', '.failures/3'].map((name) => [
+    ...['.schedule', '.once', '.layout', '.share/plan', '.failures/3', '.processes/1.process'].map((name) => [
       name,
       transaction(set(`/app/job/${name}`)),
       'ok',

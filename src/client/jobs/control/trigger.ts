@@ -1,4 +1,5 @@
-// Asks the processes of a schedule for a manual run. The request is on the caller's lease, so it ends with the caller.
+// Asks the processes of a schedule for a manual run. The request is on the caller's lease, so it ends with the caller
+// unless a process has started it.
 import { ClusterError, rethrowAsPartial } from '../../../base/index.ts';
 import { type JobResult, toJobResult } from '../../../core/jobs/index.ts';
 import {
@@ -6,7 +7,6 @@ import {
   isConnectedProcess,
   parseTrigger,
   processesDirectoryName,
-  processSuffix,
   triggerSuffix,
 } from '../../../core/locks/index.ts';
 import type { EventOptions } from '../../common/index.ts';
@@ -37,23 +37,17 @@ export async function requestRun(
   async function evaluate(files: ReadonlyMap<string, KnownFile>): Promise<JobResult | null> {
     const file = files.get(path);
     const trigger = file && parseTrigger(file.text());
-    if (!(file && trigger)) throw unknownOutcome('its request was deleted');
-    if (trigger.phase === 'ended') return toJobResult(trigger.result);
-    if (trigger.phase === 'requested') {
-      if (files.values().some(isConnectedProcess)) return null;
-      const compares = [when.changed(path, '=', file.revision)];
-      const withdrawal = client.transact({ compares, ifTrue: [del(path)] }, bounds);
-      if (!(await withdrawal.catch(rethrowAsPartial)).succeeded) return null;
-      throw new ClusterError(
-        'ERR_NO_ENTRY',
-        `${action}: its last process has stopped; start its program`,
-      );
+    if (!(file && trigger)) throw unknownOutcome('its process was lost during the run, or its request was deleted');
+    if (trigger.phase === 'ended') {
+      // The file would also expire.
+      await client.transact({ ifTrue: [del(path)] }, bounds).catch(() => undefined);
+      return toJobResult(trigger.result);
     }
-    const isRunning =
-      trigger.phase === 'started' &&
-      files.has(childPath(directory, trigger.processId + processSuffix));
-    if (isRunning) return null;
-    throw unknownOutcome('its process was lost during the run');
+    if (trigger.phase === 'started' || files.values().some(isConnectedProcess)) return null;
+    const compares = [when.changed(path, '=', file.revision)];
+    const withdrawal = client.transact({ compares, ifTrue: [del(path)] }, bounds);
+    if (!(await withdrawal.catch(rethrowAsPartial)).succeeded) return null;
+    throw new ClusterError('ERR_NO_ENTRY', `${action}: its last process has stopped; start its program`);
   }
 
   async function* followFiles(): AsyncGenerator<ReadonlyMap<string, KnownFile>> {

@@ -1,57 +1,39 @@
-// Serves the requests of `Job.trigger`. The caller holds the schedule's lock, so no other run overlaps.
-import { formatTrigger, type RunResult, type Trigger } from '../../../core/locks/index.ts';
+// Serves the requests of `Job.trigger`.
+import { formatTrigger, type RunResult } from '../../../core/locks/index.ts';
 import { put, when } from '../../data/index.ts';
 import type { Holder } from '../../locks/index.ts';
 import type { Runner } from '../runner.ts';
-import type { PendingTrigger, Presence } from './presence.ts';
+import type { Presence } from './presence.ts';
 
-type ManualRunDeps = { readonly runner: Runner; readonly presence: Presence };
+/** How long a result waits for its caller, who deletes it. */
+const resultMs = 300_000;
 
-/** Tells the callers of runs that an earlier holder has started, and has left without a result. */
-export async function closeLostTriggers(deps: ManualRunDeps, holder: Holder): Promise<void> {
-  for (;;) {
-    const pending = deps.presence.findTrigger('started');
-    if (pending === undefined) return;
-    await replace(deps, holder, pending, { phase: 'lost' });
-  }
-}
-
-/** Calls `run` for the oldest request, and returns false if there is none. No request is run twice. */
+/**
+ * Calls `run` for the oldest request, and returns false if there is none. The caller holds the schedule's lock, so no
+ * other run overlaps. The request moves to the lock's lease first, so it is never run twice, and ends with the lock.
+ */
 export async function serveTrigger(
-  deps: ManualRunDeps,
-  holder: Holder,
+  { presence, runner }: { readonly runner: Runner; readonly presence: Presence },
+  { entry: { guard, lease } }: Holder,
   run: () => Promise<RunResult>,
 ): Promise<boolean> {
-  const { presence, runner } = deps;
-  const pending = presence.findTrigger('requested');
-  const { processId } = presence;
-  if (pending === undefined || processId === null || runner.stopped.aborted) return false;
-  if (!(await replace(deps, holder, pending, { phase: 'started', processId }))) return true;
-  const { lease, path } = pending.file;
-  const text = formatTrigger({ phase: 'ended', result: await run() });
-  // The result is true even if the lock was lost meanwhile.
-  await runner.deps.client.transact({
-    compares: [when.lease(path, '=', lease)],
-    ifTrue: [put(path, text, { lease })],
+  const { client } = runner.deps;
+  const request = presence.oldestRequest;
+  if (request === undefined || runner.stopped.aborted) return false;
+  const { path, revision } = request;
+  const claim = await client.transact({
+    compares: [guard, when.changed(path, '=', revision)],
+    ifTrue: [put(path, formatTrigger({ phase: 'started' }), { lease: lease.id })],
   });
+  // If only the guard has failed, the watch will not report the request again.
+  if (claim.succeeded || (await client.read(path)).file?.revision !== revision)
+    presence.dismiss(request);
+  if (!claim.succeeded) return true;
+  const text = formatTrigger({ phase: 'ended', result: await run() });
+  const compares = [when.lease(path, '=', lease.id)];
+  // Without this write, the caller reports an unknown outcome.
+  await client
+    .transact({ compares, ifTrue: [put(path, text, { ttlMs: resultMs })] })
+    .catch(() => undefined);
   return true;
-}
-
-/** Returns false if the request has changed, or the lock is lost. */
-async function replace(
-  { presence, runner }: ManualRunDeps,
-  { entry }: Holder,
-  pending: PendingTrigger,
-  trigger: Trigger,
-): Promise<boolean> {
-  const { lease, path, revision } = pending.file;
-  const { succeeded } = await runner.deps.client.transact(
-    {
-      compares: [when.changed(path, '=', revision)],
-      ifTrue: [put(path, formatTrigger(trigger), { lease })],
-    },
-    { guard: entry.guard },
-  );
-  presence.dismiss(pending);
-  return succeeded;
 }

@@ -5,7 +5,6 @@ import {
   processesDirectoryName,
   processSuffix,
   recentProcessSuffix,
-  type Trigger,
   triggerSuffix,
 } from '../../../core/locks/index.ts';
 import { forwardAbort, pause } from '../../../io/async/index.ts';
@@ -24,10 +23,7 @@ const reportedFailureCount = 3;
 /** The interval at which a schedule without a watch looks for requests. */
 const pollMs = 60_000;
 
-export type PendingTrigger = {
-  readonly file: { readonly path: string; readonly revision: number; readonly lease: number };
-  readonly phase: Trigger['phase'];
-};
+type RunRequest = { readonly path: string; readonly revision: number };
 
 export class Presence {
   readonly #runner: Runner;
@@ -35,8 +31,9 @@ export class Presence {
   readonly #leases: LeaseGroup;
   readonly #serial: number;
   readonly #left = new AbortController();
-  readonly #triggerByPath = new Map<string, PendingTrigger>();
+  readonly #requestByPath = new Map<string, RunRequest>();
   #requested = new AbortController();
+  /** Names the files of this process. `null` until it has leases. */
   #processId: string | null = null;
 
   /** Starts to announce the process. The caller must call `leave`. */
@@ -50,25 +47,19 @@ export class Presence {
     void this.#maintain(processLeases.scheduleCount <= limits.watchedSchedulesMax);
   }
 
-  /** Names the files of this process. `null` until it has leases. */
-  get processId(): string | null {
-    return this.#processId;
-  }
-
   /** Aborted while a manual run is requested. */
   get requested(): AbortSignal {
     return this.#requested.signal;
   }
 
-  /** Returns the oldest request in this phase. It may be outdated, so a write to it needs its revision. */
-  findTrigger(phase: Trigger['phase']): PendingTrigger | undefined {
-    return this.#triggerByPath.values().find((trigger) => trigger.phase === phase);
+  /** It may be outdated, so a write to it needs its revision. */
+  get oldestRequest(): RunRequest | undefined {
+    return this.#requestByPath.values().next().value;
   }
 
-  /** Forgets a request that has changed, until the watch reports the change. */
-  dismiss(trigger: PendingTrigger): void {
-    const { path } = trigger.file;
-    if (this.#triggerByPath.get(path) === trigger) this.#triggerByPath.delete(path);
+  /** Forgets a request that has changed, before the watch reports that. */
+  dismiss({ path }: RunRequest): void {
+    this.#requestByPath.delete(path);
     this.#updateRequested();
   }
 
@@ -155,11 +146,11 @@ export class Presence {
           for (const change of changes) {
             if (change.kind === 'all') {
               if (!change.files.some(({ path }) => path === connected)) return;
-              this.#triggerByPath.clear();
+              this.#requestByPath.clear();
               for (const file of change.files) this.#addIfTrigger(file);
             } else if (change.kind === 'set') this.#addIfTrigger(change);
             else if (change.path === connected) return;
-            else this.#triggerByPath.delete(change.path);
+            else this.#requestByPath.delete(change.path);
           }
           this.#updateRequested();
           if (!mayWatch) break;
@@ -175,13 +166,13 @@ export class Presence {
     const { lease = 0, path, revision } = file;
     if (!path.endsWith(triggerSuffix)) return;
     // A copy has no lease, and no caller waits for it.
-    const trigger = lease === 0 ? null : parseTrigger(file.text());
-    if (trigger === null) this.#triggerByPath.delete(path);
-    else this.#triggerByPath.set(path, { file: { lease, path, revision }, phase: trigger.phase });
+    const isRequested = lease !== 0 && parseTrigger(file.text())?.phase === 'requested';
+    if (isRequested) this.#requestByPath.set(path, { path, revision });
+    else this.#requestByPath.delete(path);
   }
 
   #updateRequested(): void {
-    if (this.findTrigger('requested') !== undefined) this.#requested.abort(null);
+    if (this.#requestByPath.size > 0) this.#requested.abort(null);
     else if (this.#requested.signal.aborted) this.#requested = new AbortController();
   }
 }

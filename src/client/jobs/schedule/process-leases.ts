@@ -83,7 +83,7 @@ export class LeaseGroup {
   }
 
   async #grant(): Promise<ProcessLeasePair> {
-    const connected = await this.#leases.grant(defaultLengthMs, {});
+    const connected = await this.#leases.grant(defaultLengthMs, {}, true);
     const { lost } = connected;
     try {
       const recentId = await this.#leases.grantUnheld(limits.jobAbsenceMs + recentRenewalMs);

@@ -18,7 +18,7 @@ import { checkJobArguments, Runner } from '../runner.ts';
 import type { JobDeps, NextTime } from '../types.ts';
 import { closeTime, decide, type OpenRecord, type Situation } from './decide.ts';
 import { catchUpModes } from './due.ts';
-import { closeLostTriggers, serveTrigger } from './manual-run.ts';
+import { serveTrigger } from './manual-run.ts';
 import { Presence } from './presence.ts';
 import type { ScheduledRun, ScheduleOptions } from './types.ts';
 
@@ -100,7 +100,6 @@ async function takeTurn(job: Schedule, holder: Holder, queuedAtMs: number): Prom
   const startMs = Math.floor(nowMs - (clock.now() - job.startedAtMs));
   const record = loadRecord(job, text, { localMs, nodeMs, nowMs, startMs });
   job.turnMs = nowMs;
-  await closeLostTriggers(job, holder);
 
   const step = decide(record, { ...job, former: parseFormer(job, record), nowMs, startMs });
   // With `none`, a due time would be missed behind a manual run.
