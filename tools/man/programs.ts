@@ -26,8 +26,8 @@ been compacted. If their node fails, they continue on another one.
 If the reader closes standard output, as "head" does, the program exits with status 0.`;
 
 const doozerStatuses = `  0    success
-  1    a revision mismatch, a failed comparison in a transaction, an election without a leader, no such lease, or a
-       missing path for cat, ls, tree, rm, cp, mv or export
+  1    a revision mismatch, a failed comparison in a transaction, an election without a leader, no such lease, a job
+       that needs attention, or a missing path for cat, ls, tree, rm, cp, mv or export
   2    a bad option, or any other error. A line that begins with "Error: " ends, on a terminal, with the error's name
        from doozer-protocol(7), such as (ISDIR), plus a more specific code if the name is OTHER. In a file or pipe the
        name comes first, and details may follow it
