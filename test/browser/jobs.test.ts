@@ -27,7 +27,9 @@ describe.runIf(hasBrowser)('in a browser', () => {
       if (needsAttention) expect(await page.textContent(selector)).toContain(advice);
     }
     const zone = '(UTC|GMT|[A-Z]{2,4}T)';
-    expect(await page.textContent(jobRow('running'))).toMatch(new RegExp(`Running since .* ${zone}`));
+    expect(await page.textContent(jobRow('running'))).toMatch(
+      new RegExp(`Running since .* ${zone}`),
+    );
     expect(await page.textContent(jobRow('failing'))).toMatch(
       new RegExp(`<i>no</i> password=\\(hidden\\).*Attempts: 3\\. Next retry: .* ${zone}`),
     );

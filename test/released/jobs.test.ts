@@ -179,7 +179,9 @@ it('lists a schedule of the latest release, and runs it by hand only in a curren
   const start = (version) =>
     startWorker((options) => clients[version].schedule(path, '0 3 29 2 *', () => {}, options));
   const expectProcesses = (processes) =>
-    eventually(async () => expect(await job.status()).toMatchObject({ state: 'waiting', processes }));
+    eventually(async () =>
+      expect(await job.status()).toMatchObject({ state: 'waiting', processes }),
+    );
   const stopCurrent = start('current');
   await expectProcesses([expect.any(String)]);
   expect(await job.trigger()).toMatchObject({ error: null });

@@ -6,7 +6,10 @@ const hourMs = 3_600_000;
 const lengthMs = 600_000;
 
 /** Returns the state of each job, by path. */
-export async function storeJobStates(client: Client, root: string): Promise<Record<string, string>> {
+export async function storeJobStates(
+  client: Client,
+  root: string,
+): Promise<Record<string, string>> {
   const nowMs = Date.now();
   const lease = await client.grant(lengthMs);
   const states: Record<string, string> = {};
@@ -24,7 +27,8 @@ export async function storeJobStates(client: Client, root: string): Promise<Reco
       ...(isRunning && { running: { worker: 'web-1', sinceMs: nowMs - hourMs, token } }),
     };
     await client.set(`${path}/.schedule`, formatJobRecord(record));
-    if (state !== 'no process') await client.set(`${path}/.processes/1.process`, 'web-1', { lease });
+    if (state !== 'no process')
+      await client.set(`${path}/.processes/1.process`, 'web-1', { lease });
   };
   const open = { openMs: nowMs - hourMs, attempts: 3 };
   const ended = { worker: 'web-1', endedMs: nowMs };

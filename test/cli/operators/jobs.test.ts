@@ -11,25 +11,38 @@ beforeAll(async () => {
 it('lists each state, and exits with 1 only if a job needs attention', async () => {
   const { output, status } = await run('jobs /jobs --json');
   const jobs = output.trim().split('\n').map(JSON.parse);
-  expect([status, Object.fromEntries(jobs.map((job) => [job.path, job.state]))]).toEqual([1, states]);
+  expect([status, Object.fromEntries(jobs.map((job) => [job.path, job.state]))]).toEqual([
+    1,
+    states,
+  ]);
   expect((await run('jobs /jobs/failing')).output).toMatch(
     /runs again by itself\.\n +attempts +3\n +next retry +\S+Z\n +processes +web-1\n +last failure .*password=\(hidden\)\n$/,
   );
-  expect(await run('jobs /jobs/running/')).toMatchObject({ status: 0, output: expect.stringMatching(/since \S+Z in web-1/) });
-  expect(await run('jobs /jobs/done')).toMatchObject({ status: 0, output: expect.stringMatching(/once +done/) });
+  expect(await run('jobs /jobs/running/')).toMatchObject({
+    status: 0,
+    output: expect.stringMatching(/since \S+Z in web-1/),
+  });
+  expect(await run('jobs /jobs/done')).toMatchObject({
+    status: 0,
+    output: expect.stringMatching(/once +done/),
+  });
   expect([(await run('jobs /none')).status, (await run('jobs none')).status]).toEqual([1, 2]);
 });
 
 it('names them in the status, whose verdict does not change', async () => {
   const { output, status } = await run('status');
-  expect(output.replace(/\s+/g, ' ')).toMatch(/is healthy.* jobs 6 need attention: \/jobs\/damaged \(damaged\), .* and 1 more/);
+  expect(output.replace(/\s+/g, ' ')).toMatch(
+    /is healthy.* jobs 6 need attention: \/jobs\/damaged \(damaged\), .* and 1 more/,
+  );
   expect(status).toBe(0);
 });
 
 it('exports their totals and their states as metrics', async () => {
   const text = await (await fetch(`http://${address()}/metrics`)).text();
   expect(text).toContain('\ndoozer_jobs{kind="schedule",state="stuck"} 1\n');
-  expect(text).toContain('\ndoozer_job_state{path="/jobs/overdue",kind="schedule",state="overdue"} 1\n');
+  expect(text).toContain(
+    '\ndoozer_job_state{path="/jobs/overdue",kind="schedule",state="overdue"} 1\n',
+  );
   expect(text).toMatch(/\ndoozer_job_last_success_timestamp_seconds{path="\/jobs\/waiting"} \d+/);
 });
 
@@ -41,9 +54,18 @@ it('runs a schedule by hand, and removes it once it has stopped', async () => {
   const running = client().schedule('/mail', '0 3 29 2 *', task, options);
   const countProcesses = async () => (await client().job('/mail').status())?.processes.length;
   await expect.poll(countProcesses).toBe(1);
-  expect(await run('jobs run /mail')).toMatchObject({ status: 0, output: expect.stringContaining('succeeded') });
-  expect(await run('jobs run /mail')).toMatchObject({ status: 1, output: expect.stringMatching(/failed at .*: no \[2J\n/) });
-  expect(await run('jobs remove /mail')).toMatchObject({ status: 2, errors: expect.stringContaining('runs it') });
+  expect(await run('jobs run /mail')).toMatchObject({
+    status: 0,
+    output: expect.stringContaining('succeeded'),
+  });
+  expect(await run('jobs run /mail')).toMatchObject({
+    status: 1,
+    output: expect.stringMatching(/failed at .*: no \[2J\n/),
+  });
+  expect(await run('jobs remove /mail')).toMatchObject({
+    status: 2,
+    errors: expect.stringContaining('runs it'),
+  });
   stop.abort();
   await running;
   await expect.poll(countProcesses).toBe(0);

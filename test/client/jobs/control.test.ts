@@ -153,7 +153,10 @@ describe('trigger', () => {
   });
 
   it('fails when the last process stops before the run, and no later process runs it', async () => {
-    const { stop } = start('a', { cron: '1 0 0 * * *', task: ({ signal }) => waitForAbort(signal) });
+    const { stop } = start('a', {
+      cron: '1 0 0 * * *',
+      task: ({ signal }) => waitForAbort(signal),
+    });
     await advance(2);
     const outcome = call('trigger');
     await advance(1);

@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest';
 import { compileGlob } from '../../../src/core/paths/index.ts';
-import { createSnapshotDecoder, encodeSnapshot, listMatches } from '../../../src/core/tree/index.ts';
+import {
+  createSnapshotDecoder,
+  encodeSnapshot,
+  listMatches,
+} from '../../../src/core/tree/index.ts';
 import { Driver } from './driver.ts';
 
 function walk(view, after = null) {

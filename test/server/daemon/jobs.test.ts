@@ -23,7 +23,9 @@ test('seeing a job needs read permission, and running or removing it write permi
   const reader = await addAccount('reader --read /jobs/**');
   const stranger = await addAccount('stranger --write /blog/**');
   const stop = new AbortController();
-  const running = owner.client.schedule('/jobs/mail', '0 3 29 2 *', () => {}, { signal: stop.signal });
+  const running = owner.client.schedule('/jobs/mail', '0 3 29 2 *', () => {}, {
+    signal: stop.signal,
+  });
   const countProcesses = async () => (await reader.job.status())?.processes.length;
   await expect.poll(countProcesses).toBe(1);
 

@@ -56,11 +56,9 @@ describe.each(['cluster', 'directory'])('at the quota of a %s', (kind) => {
   test.each([
     ['a lock', lock(), 'ok'],
     ['a lease', { kind: 'grant', lengthMs: 5000, window: 0 }, 'ok'],
-    ...['.schedule', '.once', '.layout', '.share/plan', '.failures/3', '.processes/1.process'].map((name) => [
-      name,
-      transaction(set(`/app/job/${name}`)),
-      'ok',
-    ]),
+    ...['.schedule', '.once', '.layout', '.share/plan', '.failures/3', '.processes/1.process'].map(
+      (name) => [name, transaction(set(`/app/job/${name}`)), 'ok'],
+    ),
     ['a checkpoint', set('/app/shared/checkpoints-2/7'), 'ok'],
     ['a move', transaction(remove('/app/todo/1'), set('/app/finished/1', kib + 40)), 'ok'],
     ['a large lock', lock(33 * kib), exceeded],

@@ -37,7 +37,8 @@ export async function requestRun(
   async function evaluate(files: ReadonlyMap<string, KnownFile>): Promise<JobResult | null> {
     const file = files.get(path);
     const trigger = file && parseTrigger(file.text());
-    if (!(file && trigger)) throw unknownOutcome('its process was lost during the run, or its request was deleted');
+    if (!(file && trigger))
+      throw unknownOutcome('its process was lost during the run, or its request was deleted');
     if (trigger.phase === 'ended') {
       // The file would also expire.
       await client.transact({ ifTrue: [del(path)] }, bounds).catch(() => undefined);
@@ -47,7 +48,10 @@ export async function requestRun(
     const compares = [when.changed(path, '=', file.revision)];
     const withdrawal = client.transact({ compares, ifTrue: [del(path)] }, bounds);
     if (!(await withdrawal.catch(rethrowAsPartial)).succeeded) return null;
-    throw new ClusterError('ERR_NO_ENTRY', `${action}: its last process has stopped; start its program`);
+    throw new ClusterError(
+      'ERR_NO_ENTRY',
+      `${action}: its last process has stopped; start its program`,
+    );
   }
 
   async function* followFiles(): AsyncGenerator<ReadonlyMap<string, KnownFile>> {
