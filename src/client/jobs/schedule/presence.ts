@@ -44,6 +44,7 @@ export class Presence {
     const { group, serial } = processLeases.join();
     this.#leases = group;
     this.#serial = serial;
+    if (runner.options.signal?.aborted || runner.deps.drainSignal.aborted) return;
     void this.#maintain(processLeases.scheduleCount <= limits.watchedSchedulesMax);
   }
 
@@ -71,7 +72,7 @@ export class Presence {
     const confirmed = new AbortController();
     const onSettled = (): void => confirmed.abort(null);
     (isLast ? this.#leases.release() : this.#withdraw()).then(onSettled, onSettled);
-    await pause(clock, leaveMs, confirmed.signal);
+    if (this.#processId !== null) await pause(clock, leaveMs, confirmed.signal);
   }
 
   /** Takes this schedule's files off the leases, which the client's other schedules still use. */
