@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
-import { TestNodes } from './support/test-nodes.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
