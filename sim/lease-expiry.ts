@@ -39,7 +39,10 @@ export async function checkLeasesExpire(
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => world.after(ms, resolve));
   const remaining = (): Lease[] => {
     const all = [...(getLatestState(core)?.leases.entries() ?? [])].map(([, lease]) => lease);
-    return all.filter(({ session }) => session === null);
+    // One lease of a schedule outlasts its process by minutes, which would make the run many times longer.
+    return all.filter(
+      ({ lengthMs, session }) => session === null && lengthMs < limits.jobAbsenceMs,
+    );
   };
   const lengthMs = Math.max(0, ...remaining().map((lease) => lease.lengthMs));
   // A follower may still retry a keep-alive request, which would extend the lease.
