@@ -4,7 +4,7 @@ import { type Author, type Command, operatorName, type Reply } from '../../src/c
 import type { ClientHistory, ClientRequest, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { replyToResponse } from '../workloads/commands.ts';
-import { isLockCommand } from '../workloads/locks.ts';
+import { isLockCommand, isPresenceCommand } from '../workloads/locks.ts';
 import { matchesPartially } from './matches-partially.ts';
 import { errorTexts, findWriteError } from './naive/commands.ts';
 import type { NaiveTree } from './naive/tree.ts';
@@ -98,7 +98,7 @@ export class WriteChecker {
         );
       }
       // A client revokes its leases automatically when it closes.
-      if (command.kind === 'revoke' || isLockCommand(command)) return;
+      if (command.kind === 'revoke' || isLockCommand(command) || isPresenceCommand(command)) return;
       if (command.kind === 'transaction' && command.compares[0]?.path === rosterFile) return;
       // The library prefetches keys, and the node draws the random bits.
       if (command.kind === 'takeKeys') return;

@@ -1,5 +1,7 @@
 // The paths and lease lengths of the library's locks. The library's own writes for a lock are not
 // in the request history, so the checkers recognise them by path and lease length.
+import { limits } from '../../src/base/index.ts';
+import { defaultLengthMs } from '../../src/client/locks/index.ts';
 import type { Command } from '../../src/core/tree/index.ts';
 
 export const lockDirectories = ['/turns/a', '/turns/b'] as const;
@@ -20,6 +22,14 @@ const isLockPath = (path: string | undefined): boolean => path?.startsWith('/tur
 
 /** Leases of locks have odd lengths, and leases that clients request directly have even ones. */
 export const lockLeaseMs = (n: number): number => 1001 + 2 * n;
+
+/** Returns true if the library issued this command to announce a process of the schedule. */
+export function isPresenceCommand(command: Command): boolean {
+  if (command.kind === 'grant')
+    return command.lengthMs === defaultLengthMs || command.lengthMs > limits.jobAbsenceMs;
+  const [first] = command.kind === 'transaction' ? command.ifTrue : [];
+  return first?.kind === 'set' && first.path.startsWith(`${scheduledJob}/.processes/`);
+}
 
 /** Returns true if the library issued this command for a lock. */
 export function isLockCommand(command: Command): boolean {
