@@ -1,7 +1,6 @@
 // Quorum calculations. A joint membership needs a majority of both voter sets (thesis 4.3).
 import type { LogIndex, Membership, NodeId } from '../../base/index.ts';
-import { listVoters, majority, noIndex } from '../../base/index.ts';
-import { minIndex } from './log.ts';
+import { listVoters, majority } from '../../base/index.ts';
 import type { VoteAnswer } from './types.ts';
 
 /**
@@ -32,18 +31,18 @@ function intersectsEveryQuorum(m: Membership, agrees: (id: NodeId) => boolean): 
 }
 
 /** Returns the highest index that a quorum has stored. */
-export function quorumIndex(m: Membership, getMatched: (id: NodeId) => LogIndex): LogIndex {
-  const index = majorityIndex(m.voters, getMatched);
-  return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));
+export const quorumIndex = (m: Membership, getMatched: (id: NodeId) => LogIndex): LogIndex =>
+  quorumValue(m, getMatched) as LogIndex;
+
+/** Returns the highest value that a quorum has reached. */
+export function quorumValue(m: Membership, getValue: (id: NodeId) => number): number {
+  const value = majorityValue(m.voters, getValue);
+  return m.outgoing === null ? value : Math.min(value, majorityValue(m.outgoing, getValue));
 }
 
-/** Like `quorumIndex`, for any number that a quorum must have reached. */
-export const quorumValue = (m: Membership, getValue: (id: NodeId) => number): number =>
-  quorumIndex(m, getValue as (id: NodeId) => LogIndex);
-
-function majorityIndex(voters: readonly NodeId[], getMatched: (id: NodeId) => LogIndex): LogIndex {
-  const held = voters.map(getMatched).sort((a, b) => b - a);
-  return held[majority(voters.length) - 1] ?? noIndex;
+function majorityValue(voters: readonly NodeId[], getValue: (id: NodeId) => number): number {
+  const held = voters.map(getValue).sort((a, b) => b - a);
+  return held[majority(voters.length) - 1] ?? 0;
 }
 
 /**

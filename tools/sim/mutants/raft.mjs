@@ -123,8 +123,8 @@ export const raft = [
         'return hasMajority(m.voters, agrees);',
       ],
       [
-        'return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));',
-        'return index;',
+        'return m.outgoing === null ? value : Math.min(value, majorityValue(m.outgoing, getValue));',
+        'return value;',
       ],
     ],
   },
@@ -140,8 +140,8 @@ export const raft = [
         'return hasMajority(m.outgoing ?? m.voters, agrees);',
       ],
       [
-        'return m.outgoing === null ? index : minIndex(index, majorityIndex(m.outgoing, getMatched));',
-        'return m.outgoing === null ? index : majorityIndex(m.outgoing, getMatched);',
+        'return m.outgoing === null ? value : Math.min(value, majorityValue(m.outgoing, getValue));',
+        'return m.outgoing === null ? value : majorityValue(m.outgoing, getValue);',
       ],
     ],
   },

@@ -12,7 +12,8 @@ export type AgreedTime = {
 };
 
 /**
- * Returns the time that a majority of the voters has reached, or `null` until a majority has responded.
+ * Returns the time that a majority of the voters has reached, or `null` while the voters that have not
+ * responded could set it alone.
  *
  * @param timeByVoter  `null` for a voter whose clock has never been set.
  * @param loggedMs  the time by the log, which has certainly been reached.
