@@ -40,7 +40,8 @@ export function isLockCommand(command: Command): boolean {
     case 'transaction':
       return isLockPath(command.compares[0]?.path);
     case 'grant':
-      return command.window === 0 && command.lengthMs % 2 === 1;
+      // A job whose process has stalled takes a lease of three times the stall.
+      return command.window === 0 && (command.lengthMs % 2 === 1 || command.lengthMs % 3 === 0);
     default:
       return false;
   }
