@@ -17,6 +17,8 @@ export const drillPlan: DrillPlan = {
 
 const nodeIndexes = [0, 1, 2];
 const writesPerSecond = 500;
+/** The load continues until this many writes are acknowledged, so that a slow machine has some to lose. */
+const acknowledgedMin = 100;
 const timeoutMs = 30_000;
 const fillConcurrency = 200;
 /** An acknowledged write must be in the backup after 1.5 s, or longer on a busy machine. */
@@ -46,7 +48,7 @@ export async function drill(
   const lost = await findLostWrites(cluster, killed);
   const oldestMs = Math.round(Math.max(0, ...lost.map((atMs) => killed.endMs - atMs)));
   reporter.result(
-    `kill -9 at ${Math.round(killed.acknowledged.size / seconds)} writes/s: ${lost.length} acknowledged writes are missing, the oldest ${oldestMs} ms old`,
+    `kill -9 at ${killed.perSecond} writes/s: ${lost.length} acknowledged writes are missing, the oldest ${oldestMs} ms old`,
   );
   expect(oldestMs <= lossMsMax, `nothing older than ${lossMsMax} ms is missing`);
 
@@ -90,20 +92,12 @@ function parseOptions(argv: readonly string[]): Options {
   throw new UsageError('the options are --seconds N, --files N and --store STORE');
 }
 
-const open = (
-  cluster: DrillCluster,
-  more: { readonly sessionLengthMs?: null } = {},
-): Promise<Client> =>
-  connect({
-    ...more,
-    addresses: cluster.addresses,
-    openTimeoutMs: timeoutMs,
-    requestTimeoutMs: timeoutMs,
-  });
+const open = ({ addresses }: DrillCluster): Promise<Client> =>
+  connect({ addresses, openTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs });
 
 /** Writes `files` files of 100 bytes, and returns the elapsed time. */
 async function fill(cluster: DrillCluster, files: number): Promise<number> {
-  const client = await open(cluster, { sessionLengthMs: null });
+  const client = await open(cluster);
   const startMs = nowMs();
   const body = 'x'.repeat(100);
   for (let at = 0; at < files; at += fillConcurrency) {
@@ -119,6 +113,7 @@ type LoadResult = {
   readonly acknowledged: ReadonlyMap<string, number>;
   /** When the shutdown started. */
   readonly endMs: number;
+  readonly perSecond: number;
 };
 
 /** Writes at a constant rate until `end` has shut the cluster down. */
@@ -145,13 +140,26 @@ async function underLoad(
       await pause(2);
     }
   })();
-  await pause(seconds * 1000);
-  const endMs = nowMs();
-  await end();
-  isOver = true;
+  let endMs: number;
+  try {
+    await pause(seconds * 1000);
+    await until(
+      'acknowledged writes',
+      timeoutMs,
+      () => acknowledged.size >= acknowledgedMin || null,
+    );
+    endMs = nowMs();
+    await end();
+  } finally {
+    isOver = true;
+  }
   await writing;
   await client.close();
-  return { acknowledged, endMs };
+  return {
+    acknowledged,
+    endMs,
+    perSecond: Math.round((acknowledged.size * 1000) / (endMs - startMs)),
+  };
 }
 
 /** Deletes all data directories and starts the nodes with the same commands and addresses. */
