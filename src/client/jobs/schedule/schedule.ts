@@ -227,9 +227,8 @@ async function attempt(
     work: (given, call) => {
       call.after(hungMs, reportHang);
       // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
-      return task(
-        Object.assign(given, { due: new Date(dueMs ?? nowMs), isManual: dueMs === null }),
-      );
+      const due = new Date(dueMs ?? nowMs);
+      return task(Object.assign(given, { due, isManual: dueMs === null }));
     },
   });
   const setback = outcome.kind === 'stopped' ? outcome.loss : outcome.kind === 'failed' && outcome;

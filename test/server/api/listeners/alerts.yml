@@ -215,12 +215,21 @@ tests:
     input_series:
       - { series: 'doozer_info{job="doozer",instance="a",cluster="one"}', values: 1x40 }
       - { series: 'doozer_ready{job="doozer",instance="a"}', values: 1x40 }
-      - { series: 'doozer_jobs{job="doozer",instance="a",kind="schedule",state="failing"}', values: 1x40 }
-      - { series: 'doozer_jobs{job="doozer",instance="a",kind="share",state="no process"}', values: 0x16 1x8 0x14 }
+      - {
+          series: 'doozer_jobs{job="doozer",instance="a",kind="schedule",state="failing"}',
+          values: 1x40,
+        }
+      - {
+          series: 'doozer_jobs{job="doozer",instance="a",kind="share",state="no process"}',
+          values: 0x16 1x8 0x14,
+        }
       # The tree of a node that is cut off is out of date.
       - { series: 'doozer_info{job="doozer",instance="b",cluster="one"}', values: 1x40 }
       - { series: 'doozer_ready{job="doozer",instance="b"}', values: 0x40 }
-      - { series: 'doozer_jobs{job="doozer",instance="b",kind="schedule",state="overdue"}', values: 1x40 }
+      - {
+          series: 'doozer_jobs{job="doozer",instance="b",kind="schedule",state="overdue"}',
+          values: 1x40,
+        }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertname=~"DoozerJob.+",alertstate="firing"})'
         eval_time: 6m
