@@ -186,7 +186,7 @@ const clusterSizes = {
   copyOnWrite: [1],
   replica: [1],
   rejoining: [3],
-  reverts: [1],
+  smallFiles: [1],
   seed: [3],
   conflict: [1],
   interrupted: [],
