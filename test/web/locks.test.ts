@@ -127,7 +127,7 @@ test('shows a shared job as one entry, with the shards of each worker', async ()
   expect([await search('1'), await search(`pid ${process.pid}`)]).toEqual([['1'], ['0', '1', '3']]);
 });
 
-test('lists the jobs that no process works on', async () => {
+test('lists a job that no process works on, but no finished step', async () => {
   const { client, read } = await startNode({});
   await client.once('/migrations/42', () => {});
   const stop = new AbortController();
@@ -135,8 +135,7 @@ test('lists the jobs that no process works on', async () => {
   await client.share('/deep/down/job', 1, task, { lengthMs, signal: stop.signal });
   await client.set('/app/.env', 'A=1');
   expect((await read({ name: 'jobs' })).page.rows).toMatchObject([
-    { path: '/deep/down/job', state: 'no owner', shards: 1, workers: 0 },
-    { path: '/migrations/42', state: 'done' },
+    { path: '/deep/down/job', state: 'no process', shards: 1, processes: [] },
   ]);
   expect((await read({ name: 'job', subject: '/deep/down/job' })).page.rows).toMatchObject([
     { name: '0', worker: null, savedMs: expect.any(Number) },
