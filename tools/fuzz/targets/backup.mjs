@@ -10,6 +10,7 @@ import { generateSnapshot } from '../snapshots.mjs';
 const backup = await load('server/backup/index');
 const { hashEntry } = await load('server/backup/entries');
 const names = await load('server/backup/names');
+const { formatWallTime } = await load('base/wall-time');
 const protocol = await load('protocol/index');
 const { createMemoryObjectStore } = await import('../../../sim/memory-store.ts');
 const { formatStateDigest } = await load('core/tree/index');
@@ -109,7 +110,7 @@ async function restore({ stored, vaultKey }, random) {
   await unlessRejected(errors, () => backup.readStoredEnd(parts, lineage));
   const restored = await unlessRejected(errors, () => backup.restore(parts, lineage, wanted));
   // The backup commands print this timestamp, so formatting it must not throw.
-  if (restored !== null) backup.formatWallTime(restored.wallMs);
+  if (restored !== null) formatWallTime(restored.wallMs);
   return restored !== null;
 }
 
