@@ -155,7 +155,8 @@ export const fileCases: DoubtCase[] = [
     files: app,
     after: async (site) => {
       await makeMistake(site, 'mv /app/password /app/token');
-      await site.run('put /app/password other --ttl 1h');
+      const lease = await site.client.grant(3_600_000);
+      await site.client.set('/app/password', 'other', { lease });
     },
     line: (site) => `undo /app --to ${site.revision} --yes`,
     changes: { '/app/token': null },
