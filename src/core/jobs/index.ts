@@ -2,6 +2,27 @@
 // `readJobs`. It lists files through a `JobSource`, and finds the jobs with globs that the tree has an index
 // for, so its cost does not depend on the other files.
 export { toJobResult } from './describe.ts';
+export {
+  type Claim,
+  type DelayedName,
+  formatClaim,
+  formatQueuedJob,
+  formatQueueWorker,
+  parseClaim,
+  parseDelayedName,
+  parseQueuedJob,
+  parseQueueWorker,
+  parseReadyName,
+  planRetry,
+  type QueuedJob,
+  type QueueWorker,
+  toDelayedPrefix,
+  toGroupPrefix,
+  toNameAfter,
+  toPromotedName,
+  toSuspectName,
+  toWorkerId,
+} from './queue-layout.ts';
 export { type FoundJob, type JobQuery, readJobs } from './read-jobs.ts';
 export type { ShardReport, SharedJobReport, WorkerReport } from './shared-job.ts';
 export {

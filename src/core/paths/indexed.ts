@@ -1,5 +1,12 @@
 /** The endings of the files that show a job. No etcd key has one, because its path ends with `=`. */
-const indexedSuffixes = ['.schedule', '.once', '.layout', '.process', '.share/workers/plan'];
+const indexedSuffixes = [
+  '.schedule',
+  '.once',
+  '.layout',
+  '.process',
+  '.share/workers/plan',
+  '.queue/marker',
+];
 
 /**
  * Returns true for a path that the tree also lists in a small index. It is also true for a glob that
