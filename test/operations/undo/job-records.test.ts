@@ -35,7 +35,10 @@ describe('an undo of a directory above a job', () => {
     await site.write({ currency: 'USD' });
 
     const { skipped } = await site.undo({ to });
-    expect([new Set(Object.values(skipped)), await site.read()]).toEqual([new Set(['job']), files]);
+    // The files of a process are skipped because they are temporary.
+    const records = Object.entries(skipped).filter(([name]) => !name.includes('/.processes/'));
+    const reasons = new Set(records.map(([, reason]) => reason));
+    expect([reasons, await site.read()]).toEqual([new Set(['job']), files]);
     await migrate();
     expect(migrationCount).toBe(1);
   });
