@@ -55,9 +55,7 @@ export async function bundle() {
     bundlePackages(),
   ]);
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
-  const files = new Map(
-    outputs.map(({ path, contents }) => [nameInLib(path), relocateUrls(contents)]),
-  );
+  const files = new Map(outputs.map(({ path, contents }) => [nameInLib(path), finish(contents)]));
   const add = (name, text) => files.set(nameInLib(join(lib, name)), Buffer.from(text));
   const metafiles = results.flatMap((result) => result.metafiles ?? result.metafile);
   files.set('LICENSES.txt', listLicences('The bundles include', metafiles));
@@ -83,14 +81,21 @@ export async function bundle() {
   return files;
 }
 
+const finish = (contents) =>
+  Buffer.from(restoreClassNames(relocateUrls(Buffer.from(contents).toString())));
+
 /** Points the URLs with which the source names a script, or a file in dist/lib, at the bundle's directory. */
-const relocateUrls = (contents) =>
-  Buffer.from(
-    Buffer.from(contents)
-      .toString()
-      .replaceAll(/(new URL\("\.\/[\w-]+)\.ts"/g, '$1.js"')
-      .replaceAll(/new URL\("(?:\.\.\/)+dist\/lib\//g, 'new URL("./'),
-  );
+const relocateUrls = (text) =>
+  text
+    .replaceAll(/(new URL\("\.\/[\w-]+)\.ts"/g, '$1.js"')
+    .replaceAll(/new URL\("(?:\.\.\/)+dist\/lib\//g, 'new URL("./');
+
+/**
+ * esbuild renames a class that refers to itself, and loggers print that name. Its `keepNames` would also slow down
+ * the creation of every function.
+ */
+const restoreClassNames = (text) =>
+  text.replaceAll(/ = class _([A-Z]\w*)(?: extends [\w.]+)? \{$/gm, '$& static name = "$1";');
 
 /** Lists the files that a node first reads after its start, for src/server/daemon/installation.ts. */
 function listOnDemandFiles(webFiles, { outputs }) {

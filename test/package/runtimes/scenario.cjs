@@ -20,6 +20,7 @@ module.exports = async function scenario({ ClusterError, connect, get, put }, ur
       assert.strictEqual((await client.config(`/shop.${ending}`, anything)).value.port, 80);
     }
     await assert.rejects(client.set('/a b', ''), ClusterError);
+    assert.strictEqual(ClusterError.name, 'ClusterError');
     await assert.rejects(client.wait('/never', 1, { timeoutMs: 20 }), { code: 'ERR_TIMEOUT' });
     const refused = connect({ addresses: ['127.0.0.1:1'], openTimeoutMs: 300 });
     await assert.rejects(refused, { code: 'ERR_UNREACHABLE' });
