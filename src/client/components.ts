@@ -2,13 +2,14 @@ import { limits } from '../base/index.ts';
 import { checkDuration, checkLeaseLength, checkString, warnEachTime } from './common/index.ts';
 import type { PrivateFiles } from './config/index.ts';
 import { WatchQueue } from './data/index.ts';
-import { type Calendar, ProcessLeases } from './jobs/index.ts';
+import { type Calendar, ProcessLeases, type TestClock } from './jobs/index.ts';
 import { ClientLeases, Enqueuer, LockHolders } from './locks/index.ts';
 import {
   Cleanups,
   ClientKeepAlives,
   ConnectionEvents,
   ConnectionManager,
+  type Diagnostics,
   Requests,
   RollbackCheck,
   SessionManager,
@@ -22,6 +23,7 @@ const connectTimeoutMs = 1500;
 export type ClientComponents = {
   readonly calendar: Calendar;
   readonly cleanups: Cleanups;
+  readonly diagnostics: Diagnostics | null;
   /** Aborted by `drain` and `close`, to stop every `lead`, `share` and `schedule`. */
   readonly drainController: AbortController;
   readonly enqueuer: Enqueuer;
@@ -90,13 +92,11 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);
   return {
-    calendar: deps.calendar ?? {
-      nowMs: () => clock.now(),
-      parse: () => {
-        throw new TypeError('This client has no calendar; use connect()');
-      },
-    },
+    calendar: createCalendar(deps, () =>
+      connections.clusterId === null ? options.addresses : [connections.clusterId],
+    ),
     cleanups,
+    diagnostics,
     drainController: new AbortController(),
     enqueuer,
     holders: new LockHolders(clock, requests.pendingWork, deps.lockContext),
@@ -112,4 +112,18 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     sessions,
     watchQueue,
   };
+}
+
+function createCalendar(deps: ClientDeps, listClusterNames: () => readonly string[]): Calendar {
+  const { calendar, clock } = deps;
+  if (calendar === undefined)
+    return {
+      nowMs: () => clock.now(),
+      parse: () => {
+        throw new TypeError('This client has no calendar; use connect()');
+      },
+    };
+  const findTestClock = (): TestClock | undefined => deps.findTestClock?.(listClusterNames());
+  const nowMs = (): number => calendar.nowMs() + (findTestClock()?.aheadMs ?? 0);
+  return { findTestClock, nowMs, parse: calendar.parse };
 }

@@ -95,12 +95,15 @@ export type {
   LeadOptions,
   NamedShard,
   OnceOptions,
+  Rest,
   Run,
   ScheduledRun,
   ScheduleOptions,
   Shard,
   ShardTask,
   ShareOptions,
+  TestClock,
+  TimedJob,
 } from './jobs/index.ts';
 export type {
   CampaignOptions,

@@ -72,6 +72,7 @@ import {
   type Lease,
   type LeaseOptions,
   type Operation,
+  type OperationOf,
   PathPrefix,
   parseCountOptions,
   parseSetOptions,
@@ -318,7 +319,7 @@ export class Namespace {
     if (ifRevision !== null) {
       const { lease, ...bounds } = options;
       const life = { ...(lease !== undefined && { lease }), ...(ttlMs !== null && { ttlMs }) };
-      return writeIfRevision(this, action, ifRevision, put(path, bytes, life), bounds);
+      return this.#writeIfRevision(action, ifRevision, put(path, bytes, life), bounds);
     }
     const sizeBytes = estimateWriteSize(action, path, bytes);
     const lease = toLiveLeaseId(action, options.lease);
@@ -379,7 +380,11 @@ export class Namespace {
     const captured = captureOptions(options, createRules);
     checkFunction(updater, 'updater');
     const { deps, pendingWork } = this.#requests;
-    return pendingWork.track(() => updateFile(this, deps, { path, updater }, captured));
+    checkString(path, 'path');
+    const call = { kind: 'update', path: this.#prefix.prependToDirectory(path) };
+    return this.#requests.trace(call, () =>
+      pendingWork.track(() => updateFile(this, deps, { path, updater }, captured)),
+    );
   }
 
   /**
@@ -402,9 +407,21 @@ export class Namespace {
     }
     const action = `Cannot delete ${checkString(path, 'path')}`;
     const { ifRevision, options, rev } = parseWriteOptions(given);
-    if (ifRevision !== null) return writeIfRevision(this, action, ifRevision, del(path), options);
+    if (ifRevision !== null) return this.#writeIfRevision(action, ifRevision, del(path), options);
     const request = { kind: 'delete', path: this.#prefix.prepend(path), rev } as const;
     return (await this.#sendWrite(action, request, options)).revision;
+  }
+
+  #writeIfRevision(
+    action: string,
+    revision: number,
+    operation: OperationOf<'set' | 'delete'>,
+    options: CallOptions,
+  ): Promise<number> {
+    const call = { kind: operation.kind, path: this.#prefix.prepend(operation.path) };
+    return this.#requests.traceInstead(call, () =>
+      writeIfRevision(this, action, revision, operation, options),
+    );
   }
 
   /**
@@ -419,7 +436,9 @@ export class Namespace {
   async deleteTree(path: string, options: Guarded<DeleteTreeOptions> = {}): Promise<number> {
     if (hasGuard(options)) {
       const [fenced, rest] = this.#fence<DeleteTreeOptions>(options);
-      return fenced.deleteTree(path, rest);
+      checkString(path, 'path');
+      const call = { kind: 'deleteTree', path: this.#prefix.prependToDirectory(path) };
+      return this.#requests.trace(call, () => fenced.deleteTree(path, rest));
     }
     const captured = captureOptions(options, deleteTreeRules);
     const unchangedSince = parseUnchangedSince(options);
@@ -874,12 +893,14 @@ export class Namespace {
           scopeId,
         }),
     });
-    const { calendar, drainController, holders, processLeases, processName } = this.#components;
+    const { calendar, diagnostics, drainController, holders, processLeases, processName } =
+      this.#components;
     const drainSignal = drainController.signal;
     return {
       ...this.#requests.deps,
       calendar,
       client,
+      diagnostics,
       drainSignal,
       holders,
       processLeases,

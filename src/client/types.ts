@@ -9,7 +9,7 @@ import type {
 } from '../protocol/native/index.ts';
 import type { CallOptions } from './common/index.ts';
 import type { PrivateFiles } from './config/index.ts';
-import type { Calendar } from './jobs/index.ts';
+import type { Calendar, TestClock } from './jobs/index.ts';
 import type { LockContext } from './locks/index.ts';
 import type { OwnAddresses } from './services/index.ts';
 import type { Diagnostics } from './transport/index.ts';
@@ -28,6 +28,8 @@ export type ClientDeps = {
   readonly lockContext?: LockContext;
   /** Without it, `schedule` rejects, and jobs record the time of `clock`. */
   readonly calendar?: Calendar;
+  /** Looks for a test cluster by its id and addresses. */
+  readonly findTestClock?: (names: readonly string[]) => TestClock | undefined;
   /** Without it, `register` publishes a wildcard address as it is. */
   readonly ownAddresses?: OwnAddresses;
   /** Without it, a program that has read a registration's `lost` signal counts as listening to it. */

@@ -32,6 +32,10 @@ export class Cable {
     },
   });
 
+  get isCut(): boolean {
+    return this.#isCut;
+  }
+
   /** Lets `getCable` find this cable. */
   attachTo(client: object): void {
     Object.defineProperty(client, cableKey, { value: this });

@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
-import { channel, tracingChannel } from 'node:diagnostics_channel';
 import { getEventListeners } from 'node:events';
 import { hostname, uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
@@ -20,7 +19,6 @@ import type { Clock, Dial, TlsFiles, TlsTexts } from '../../io/interfaces/index.
 import { createClientTlsLoader } from '../../io/tls/index.ts';
 import { type ConnectionPurpose, purposeHeader } from '../../protocol/native/index.ts';
 import { locateCluster, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
-import type { Diagnostics } from '../index.ts';
 import {
   Client,
   type ClientOptions,
@@ -36,6 +34,7 @@ import {
   namesNoCluster,
   withDefaultCluster,
 } from './defaults.ts';
+import { channelDiagnostics } from './diagnostics.ts';
 import { webSocketDial } from './dial.ts';
 import {
   type ConnectOptions,
@@ -45,6 +44,7 @@ import {
 } from './options.ts';
 import { privateFiles } from './private-files.ts';
 import { handleAbandonedPromises } from './promise-guard.ts';
+import { findTestClock } from './test-clocks.ts';
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.ts';
 
 /** The default time that `connect` spends looking for a node. */
@@ -255,6 +255,7 @@ function createClient(options: ClientOptions, dial: Dial): Client {
   const deps = {
     dial: cable.wrapDial(dial),
     calendar,
+    findTestClock: (names: readonly string[]) => findTestClock(names, () => cable.isCut),
     clock: processClock,
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),
@@ -309,29 +310,3 @@ const processClock: Clock = {
     setImmediate(then);
   },
 };
-
-// Publishes requests and connections on `node:diagnostics_channel`, for tracing and metrics.
-
-const requests = tracingChannel('doozer:request');
-const connections = {
-  connected: channel('doozer:connected'),
-  disconnected: channel('doozer:disconnected'),
-};
-
-const channelDiagnostics: Diagnostics = {
-  request: (request, send) => {
-    if (!hasSubscribers()) return send();
-    // The request itself is not published, because subscribers could modify it.
-    const { glob, kind, path = glob, prefix } = request as Readonly<Record<string, unknown>>;
-    return requests.tracePromise(send, { kind, path: path ?? prefix ?? null });
-  },
-  connected: (address) => connections.connected.publish({ address }),
-  disconnected: (address, error) => connections.disconnected.publish({ address, error }),
-};
-
-const hasSubscribers = (): boolean =>
-  requests.start.hasSubscribers ||
-  requests.end.hasSubscribers ||
-  requests.asyncStart.hasSubscribers ||
-  requests.asyncEnd.hasSubscribers ||
-  requests.error.hasSubscribers;

@@ -93,7 +93,8 @@ export function createFencedSend(
       ? { path: sequencePath(request.prefix, revision), revision }
       : { revision, ...results[0] };
   };
-  return send as Send;
+  const traced: typeof send = (...args) => requests.traceInstead(args[1], () => send(...args));
+  return traced as Send;
 }
 
 /** How a namespace sends its writes. */

@@ -1,4 +1,4 @@
-import { ClusterError, getErrorCode, isRecord, timerMsMax } from '../../base/index.ts';
+import { ClusterError, getErrorCode, isRecord, must, timerMsMax } from '../../base/index.ts';
 import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
 import { AwaitingFrame, type Holder, QueueEntry } from '../locks/index.ts';
 import { isOutage, isTemporary } from '../transport/index.ts';
@@ -26,6 +26,10 @@ type Stopped = {
 };
 
 export type Outcome = { readonly kind: 'done' } | Stopped | Failure;
+
+/** Returns the error of a failed attempt, or the loss of the lock that has stopped it. */
+export const findSetback = (outcome: Outcome): Setback | null =>
+  outcome.kind === 'done' ? null : outcome.kind === 'stopped' ? outcome.loss : outcome;
 
 type AttemptRules = {
   /** These stop the function, as the caller's signal and the loss of the lock always do. */
@@ -73,6 +77,25 @@ export class Attempt {
 
   /** Resolves when `work` has returned, or is abandoned. */
   async call(work: (run: Run) => unknown): Promise<Outcome> {
+    const { deps, kind, shownPath: path } = this.#runner;
+    if (deps.diagnostics === null) return this.#call(work);
+    let outcome: Outcome | undefined;
+    const { shard } = this.#rules;
+    // The trace learns of a failure only from a rejection.
+    await deps.diagnostics
+      .run({ kind, path, ...(shard !== undefined && { shard }) }, async () => {
+        outcome = await this.#call(work);
+        const setback = findSetback(outcome);
+        if (setback !== null) throw setback.error;
+        return outcome.kind;
+      })
+      .catch((error: unknown) => {
+        if (outcome === undefined) throw error;
+      });
+    return must(outcome, 'an attempt that has ended has an outcome');
+  }
+
+  async #call(work: (run: Run) => unknown): Promise<Outcome> {
     const { entry } = this.#holder;
     for (const cause of this.#causes) forwardAbort(this.#stop, cause);
     // Reading `isLost` checks the clock, which may abort the signal.

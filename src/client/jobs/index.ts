@@ -2,6 +2,7 @@
 // which calls a function and stops it. `lead`, `once`, `schedule` and `share` only decide what to run.
 // No run is recorded as done if its function could have seen a request to stop.
 export type { JobResult, JobState, JobStatus } from '../../core/jobs/index.ts';
+export type { Rest, TestClock, TimedJob } from './activity.ts';
 export { type Job, openJob } from './control/job.ts';
 export { type LeaderTask, type LeadOptions, lead } from './lead.ts';
 export { once } from './once.ts';

@@ -29,7 +29,7 @@ export async function lead(
   const bytes = copyBody(value);
   checkJobArguments(path, task, options);
   // All setbacks of `runTask` are errors of the cluster.
-  const runner = new Runner(deps, path, options as RunnerOptions);
+  const runner = new Runner(deps, 'lead', path, options as RunnerOptions);
   const { lengthMs, stopped: signal } = runner;
   await runner.run(() =>
     runner.repeat(async () => {

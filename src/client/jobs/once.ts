@@ -16,7 +16,7 @@ export async function once(
 ): Promise<void> {
   const options = captureOptions(given, onceRules);
   checkJobArguments(path, work, options);
-  const runner = new Runner(deps, path, options);
+  const runner = new Runner(deps, 'once', path, options);
   const action = `Cannot run "${runner.shownPath}" once`;
   const record = new RunRecord(runner, onceFileName);
   let isDone = false;

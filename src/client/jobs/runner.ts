@@ -47,6 +47,8 @@ export function checkJobArguments(
 /** One call of `lead`, `once`, `schedule` or `share`, from its start until it stops or fails. */
 export class Runner {
   readonly deps: JobDeps;
+  /** The method that was called, such as `schedule`. */
+  readonly kind: string;
   /** In the caller's namespace. */
   readonly path: string;
   /** The path in the whole tree, which an operator needs. */
@@ -58,7 +60,8 @@ export class Runner {
   #failure: { readonly error: unknown } | null = null;
   #lengthMs: number;
 
-  constructor(deps: JobDeps, path: string, options: RunnerOptions) {
+  constructor(deps: JobDeps, kind: string, path: string, options: RunnerOptions) {
+    this.kind = kind;
     this.deps = deps;
     this.path = path;
     this.shownPath = deps.client.toAbsolute(path);

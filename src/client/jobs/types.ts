@@ -10,6 +10,8 @@ import type {
   LockOptions,
   QueueClient,
 } from '../locks/index.ts';
+import type { Diagnostics } from '../transport/index.ts';
+import type { TestClock } from './activity.ts';
 import type { ProcessLeases } from './schedule/process-leases.ts';
 
 /** One attempt at the work of `once` or `schedule`. */
@@ -43,6 +45,8 @@ export type Calendar = {
   readonly nowMs: () => number;
   /** @throws TypeError for an invalid expression or zone. */
   readonly parse: (expression: string, timeZone: string) => NextTime;
+  /** Returns the clock of the client's cluster, if that is a test cluster in this process. `nowMs` follows it. */
+  readonly findTestClock?: () => TestClock | undefined;
 };
 
 type Fenced = Pick<Lock, 'guard'> & EventOptions;
@@ -68,6 +72,7 @@ export type JobDeps = {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly connections: { readonly isClosed: boolean };
+  readonly diagnostics: Diagnostics | null;
   readonly holders: LockHolders;
   /** Aborted by `drain` and `close`. */
   readonly drainSignal: AbortSignal;

@@ -52,10 +52,12 @@ export class ConnectionEvents {
   }
 }
 
-/** Observes the requests and connections of a client. Its functions must not throw. */
+/** Observes the requests, runs and connections of a client. Its functions must not throw. */
 export type Diagnostics = {
   /** Must call `send` once and return its outcome. */
   readonly request: <Reply>(request: object, send: () => Promise<Reply>) => Promise<Reply>;
+  /** Like `request`, for one call of a job's function. */
+  readonly run: <Result>(run: object, start: () => Promise<Result>) => Promise<Result>;
   readonly connected: (address: string) => void;
   readonly disconnected: (address: string, reason: ClusterError) => void;
 };

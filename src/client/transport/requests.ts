@@ -37,6 +37,7 @@ export class Requests {
   readonly defaultTimeoutMs: number;
   readonly pendingWork: PendingWork;
   readonly #diagnostics: Diagnostics | null;
+  #isInTracedCall = false;
   #highestSeenRevision = 0;
   #rollbackController = new AbortController();
   /** Returns the change that all writes belong to. Its id is created late, to have a recent revision. */
@@ -123,6 +124,26 @@ export class Requests {
     return new Call(this.deps, plan);
   }
 
+  /** Publishes a call of the user, with the outcome of `run`. Its requests are published below it. */
+  trace<T>(call: object, run: () => Promise<T>): Promise<T> {
+    return this.#diagnostics === null || this.#isInTracedCall
+      ? run()
+      : this.#diagnostics.request(call, run);
+  }
+
+  /** Like `trace`, for a call that is sent as another kind of request. `send` must start that one synchronously. */
+  traceInstead<T>(call: object, send: () => Promise<T>): Promise<T> {
+    return this.trace(call, () => {
+      const wasInTracedCall = this.#isInTracedCall;
+      this.#isInTracedCall = true;
+      try {
+        return send();
+      } finally {
+        this.#isInTracedCall = wasInTracedCall;
+      }
+    });
+  }
+
   /** Starts a call that `call` created for `request`. */
   async runCall<Kind extends RequestKind>(
     request: object,
@@ -130,7 +151,7 @@ export class Requests {
   ): Promise<ReplyTo<Kind>> {
     this.pendingWork.begin();
     try {
-      return await (this.#diagnostics?.request(request, () => call.start()) ?? call.start());
+      return await this.trace(request, () => call.start());
     } catch (error) {
       return rethrowWithCallerStack(error);
     } finally {

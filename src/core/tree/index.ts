@@ -112,7 +112,7 @@ export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';
 export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
 export { findRaiseObstacle, isBelowServedVersion } from './old-data.ts';
-export { findLiveFile, getExpiryTime } from './overdue.ts';
+export { findLiveFile, getExpiryTime, isDue } from './overdue.ts';
 export {
   findExceededDirectory,
   hiddenQuotaRefusal,

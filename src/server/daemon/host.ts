@@ -21,6 +21,7 @@ export type HostDeps = {
   readonly logger: ProcessLogger;
   /** `null` for an in-memory node. */
   readonly dataDirectory: string | null;
+  readonly wallClockMs?: (() => number) | undefined;
 };
 
 /** Process-wide state that outlives individual node instances. */
@@ -106,7 +107,7 @@ export class ProcessHost implements Host {
   readonly diskUsage = () => this.#diskUsage;
   readonly meanSyncMs = () => this.logWriteTimes.recentMeanMs();
   readonly sustainedSyncMs = () => this.logWriteTimes.sustainedWriteMs();
-  readonly wallClockMs = () => Date.now();
+  readonly wallClockMs = () => (this.#deps.wallClockMs ?? Date.now)();
   readonly countCollections = countFullCollections;
   readonly backupStatus = () => this.backupHealth;
   readonly logLevel = () => this.#deps.logger.level;

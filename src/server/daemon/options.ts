@@ -5,6 +5,7 @@ import type { Authority, TlsProtocol } from '../../io/tls/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import type { RetentionPolicy } from '../backup/index.ts';
 import type { InstanceOptions } from '../lifecycle/index.ts';
+import type { Node } from '../node/index.ts';
 import type { EndpointUrl } from './config/urls.ts';
 
 /** The node serves the etcd API if `etcd` or `etcdListenUrls` is set. */
@@ -24,6 +25,8 @@ export type DaemonOptions = InstanceOptions &
   EtcdPortOptions & {
     /** The address (host:port) for clients and peers. Port 0 selects a free port. */
     readonly listen: string;
+    /** Replaces `Date.now` for a test cluster, whose time can be moved. */
+    readonly wallClockMs?: () => number;
     /** Holds `listen`, if the caller has reserved it already. The daemon releases it. */
     readonly portBinder?: PortBinder;
     /**
@@ -134,6 +137,7 @@ export type DaemonTls = CertificateSource & {
 export type Daemon = {
   /** The advertised address (host:port). */
   readonly address: string;
+  readonly clusterId: string | null;
   /** The web view's host:port, or `null` if it is disabled. */
   readonly webAddress: string | null;
   /** The advertised host:port of the etcd API, or `null` if it is disabled. */
@@ -144,6 +148,8 @@ export type Daemon = {
    * @throws ERR_WRONG_CLUSTER if the cluster did not start from `initialEtcdData`.
    */
   readonly waitForEtcd: () => Promise<boolean>;
+  /** Returns the node if it leads, so that a test cluster can move its time. */
+  readonly getLeadingNode: () => Node | null;
   /** Reloads the certificate files immediately. */
   readonly reloadCertificates: () => void;
   readonly logLevel: () => LogLevel;

@@ -35,6 +35,7 @@ import {
   ReplicaInstance,
   startNodeInstance,
 } from '../lifecycle/index.ts';
+import type { Node } from '../node/index.ts';
 import { explainUnreachable, resolveAdvertisedAddress, startOnNextFreePort } from './address.ts';
 import { AddressFollower, type AddressFollowerDeps } from './address-follower.ts';
 import { openBackupStore } from './backup-store.ts';
@@ -105,7 +106,7 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
     await rejectMistakenDirectory(dataDirectory);
     rejectLostProtection(dataDirectory, options);
   }
-  const { program, web } = options;
+  const { program, wallClockMs, web } = options;
   const advice = getAdvice(program);
   const webAddresses = web === null || web === 'default' ? [] : [web];
   const etcdPorts = listEtcdPorts(options);
@@ -125,7 +126,13 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const reason = explainUnreachable(address, options.advertise ?? options.listen, members, advice);
   if (reason !== null)
     logger.error({ address, why: reason }, 'other machines cannot reach this node');
-  const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory, program });
+  const host = new ProcessHost({
+    clock: systemClock(),
+    logger,
+    dataDirectory,
+    program,
+    wallClockMs,
+  });
   const deriveEtcdUrls = (): readonly string[] =>
     options.etcdAdvertisedUrls ??
     deriveClientUrls(boundPorts, { listen, address: own.address }, logger, advice);
@@ -340,6 +347,16 @@ class RunningDaemon implements Daemon {
 
   readonly logLevel = () => this.#logger.level;
   readonly setLogLevel: Daemon['setLogLevel'] = (level) => this.#logger.setLevel(level);
+
+  get clusterId(): string | null {
+    return this.#instance?.node.view().lineage?.clusterId ?? null;
+  }
+
+  getLeadingNode(): Node | null {
+    const instance = this.#instance;
+    const isRunning = instance instanceof NodeInstance && !this.#stopController.signal.aborted;
+    return isRunning && instance.node.isLeader() ? instance.node : null;
+  }
 
   get address(): string {
     return this.#own.address;

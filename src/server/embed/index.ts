@@ -5,6 +5,7 @@
 export { startCluster } from './start-cluster.ts';
 export { startNode } from './start-node.ts';
 export type {
+  AdvanceOptions,
   ClientOfNode,
   ClientOfNode as NodeClientOptions,
   ClusterNode,

@@ -15,7 +15,13 @@ export type EmbeddedNodeConfig = NodeConfig;
 export type StartTarget = 'node' | 'cluster' | number;
 
 /** A message to the worker. `discard` frees the data of its stopped cluster. */
-export type MessageToWorker = StartNodesMessage | 'discard';
+export type MessageToWorker = StartNodesMessage | SkipTimeMessage | 'discard';
+
+/** Tells the worker to move its cluster's time. It replies on the port with a `SerialisedError` or `null`. */
+export type SkipTimeMessage = {
+  readonly skippedMs: number;
+  readonly port: MessagePort;
+};
 
 /** Tells the worker to start nodes. */
 export type StartNodesMessage = {
@@ -36,6 +42,7 @@ export type MessageFromNode =
       readonly address: string;
       readonly webAddress: string | null;
       readonly etcdAddress: string | null;
+      readonly clusterId: string | null;
     }
   /** The reason why startup has not finished. */
   | { readonly kind: 'waiting'; readonly reason: string }

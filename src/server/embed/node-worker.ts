@@ -9,8 +9,10 @@ import {
   type MessageToNode,
   type MessageToWorker,
   packError,
+  type SkipTimeMessage,
   type StartNodesMessage,
 } from './messages.ts';
+import { skipTime } from './skip-time.ts';
 import type { LogLine } from './types.ts';
 
 const releaseUrl = new URL(import.meta.resolve('doozer/package.json'));
@@ -20,9 +22,15 @@ type DaemonConfig = Parameters<typeof startDaemon>[0];
 
 /** The configurations with which the members of this thread's cluster restart. */
 let members: DaemonConfig[] = [];
+/** The latest start of each member. */
+let daemons: Daemon[] = [];
+/** How far a test has moved the cluster's time. */
+let aheadMs = 0;
+const wallClockMs = (): number => Date.now() + aheadMs;
 
 parentPort?.on('message', (message: MessageToWorker) => {
-  if (message === 'discard') members = [];
+  if (message === 'discard') [members, daemons, aheadMs] = [[], [], 0];
+  else if ('skippedMs' in message) void skip(message);
   else void startNodes(message);
 });
 parentPort?.postMessage('loaded');
@@ -44,26 +52,38 @@ async function startNodes({
   const config = { ...orders, version, failsOnBadBackupSettings: true };
   if (target === 'node') return runNode(port, config, logTo);
   if (target !== 'cluster')
-    return runNode(port, must(members[target], 'a restarted node must be a member'), logTo);
+    return runNode(
+      port,
+      must(members[target], 'a restarted node must be a member'),
+      logTo,
+      (daemon) => {
+        daemons[target] = daemon;
+      },
+    );
   try {
     const initialMembers = await allocateInitialMembers(ports.length);
     const addresses = initialMembers.map(({ listen }) => listen);
     for (const [i, { listen, ...firstStart }] of initialMembers.entries()) {
       const storage = { dataDirectory: 'memory', disk: new MemoryDisk(), wal, leavesOnStop: true };
-      const member = { ...config, ...storage, listen, promoteAfterMs };
+      const member = { ...config, ...storage, listen, promoteAfterMs, wallClockMs };
       const attach = addresses.filter((address) => address !== listen);
-      void runNode(
-        ports[i] ?? port,
-        { ...member, ...firstStart },
-        logTo,
-        ({ etcdAddress: etcd }) => {
-          members[i] = { ...member, attach, ...(etcd !== null && { etcd }) };
-        },
-      );
+      void runNode(ports[i] ?? port, { ...member, ...firstStart }, logTo, (daemon) => {
+        const { etcdAddress: etcd } = daemon;
+        daemons[i] = daemon;
+        members[i] = { ...member, attach, ...(etcd !== null && { etcd }) };
+      });
     }
   } catch (error) {
     port.postMessage({ kind: 'ended', error: packError(error) } satisfies MessageFromNode);
   }
+}
+
+async function skip({ port, skippedMs }: SkipTimeMessage): Promise<void> {
+  const moveWallClock = (): number => {
+    aheadMs += skippedMs;
+    return wallClockMs();
+  };
+  port.postMessage(await skipTime(daemons, skippedMs, moveWallClock).then(() => null, packError));
 }
 
 async function runNode(
@@ -87,8 +107,8 @@ async function runNode(
       onInstanceStarted: (id) => send({ kind: 'began', id }),
     });
     onStarted?.(daemon);
-    const { address, webAddress, etcdAddress, stopped } = daemon;
-    send({ kind: 'ready', address, webAddress, etcdAddress });
+    const { address, clusterId, webAddress, etcdAddress, stopped } = daemon;
+    send({ kind: 'ready', address, clusterId, webAddress, etcdAddress });
     void stopRequest
       .then((message) => stop(daemon, message === 'stop with all'))
       .then(() => send({ kind: 'ended', error: null }));

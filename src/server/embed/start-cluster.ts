@@ -2,11 +2,13 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/connect/index.ts';
-import { getCable } from '../../client/connect/routed/index.ts';
+import { getCable, registerTestClock } from '../../client/connect/routed/index.ts';
+import { ClusterClock } from './cluster-clock.ts';
 import { ClusterMember } from './cluster-member.ts';
 import { connectTo, formatNodeUri } from './connecting.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
 import { resolveNodeConfig } from './options.ts';
+import { rejectOtherProcesses } from './other-processes.ts';
 import { startNodesInThread } from './start-node.ts';
 import { NodeThread } from './thread.ts';
 import type { ThreadNode } from './thread-node.ts';
@@ -117,10 +119,28 @@ function manageCluster(
   const nodes: readonly ClusterMember[] = first.map(
     (node, i) => new ClusterMember(node, { restart: () => restart(i), onRestarted, trackClient }),
   );
+  const checkRunning = (): void => {
+    if (stopped !== null)
+      throw new ClusterError('ERR_STOPPED', 'Cannot advance the time: the cluster was stopped');
+  };
+  const clock = new ClusterClock({
+    skip: async (ms) => {
+      checkRunning();
+      await thread.skipTime(ms);
+    },
+    checkProcesses: async () => {
+      checkRunning();
+      await using client = await connectTo(addresses, config, {});
+      await rejectOtherProcesses(client, clock.nowMs());
+    },
+  });
+  const clusterIds = first.flatMap(({ clusterId }) => clusterId ?? []);
+  const unregisterClock = registerTestClock([...clusterIds, ...addresses], clock);
   const stopAll = async () => {
     await Promise.allSettled(
       [...clients].map(async (client) => (await client).close({ force: true })),
     );
+    unregisterClock();
     await Promise.all(nodes.map((node) => node.crash()));
     const errors = await Promise.all(nodes.map(({ ended }) => ended));
     if (idleThread !== null || errors.some((error) => error !== null)) return thread.terminate();
@@ -136,6 +156,8 @@ function manageCluster(
     nodes,
     uri: formatNodeUri(addresses, config),
     connect: (clientOptions = {}) => trackClient(connectTo(addresses, config, clientOptions)),
+    advance: clock.advance,
+    now: () => new Date(clock.nowMs()),
     cutOff: (client) => getCable(client).cut(),
     reconnect: (client) => getCable(client).reconnect(),
     stop,

@@ -15,6 +15,8 @@ import type { ClientOfNode, RunningNode, StartNodeOptions } from './types.ts';
 export class ThreadNode implements RunningNode {
   readonly #config: EmbeddedNodeConfig;
   readonly #send: (message: MessageToNode) => void;
+  /** Known once the node is ready. */
+  clusterId: string | null = null;
   #id = '';
   #address = '';
   #webAddress: string | null = null;
@@ -51,6 +53,7 @@ export class ThreadNode implements RunningNode {
           break;
         case 'ready':
           this.#address = message.address;
+          this.clusterId = message.clusterId;
           this.#webAddress = message.webAddress;
           this.#etcdAddress = message.etcdAddress;
           ready();

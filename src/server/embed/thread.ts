@@ -1,7 +1,13 @@
-import { Worker } from 'node:worker_threads';
+import { once } from 'node:events';
+import { MessageChannel, Worker } from 'node:worker_threads';
 import { describeOldNode } from '../../base/index.ts';
 import { hasPermissionModel } from '../../io/directories/index.ts';
-import type { MessageToWorker, StartNodesMessage } from './messages.ts';
+import {
+  type MessageToWorker,
+  type SerialisedError,
+  type StartNodesMessage,
+  unpackError,
+} from './messages.ts';
 
 /** The build replaces this URL with that of the bundled script. */
 const program = new URL('./node-worker.ts', import.meta.url);
@@ -37,6 +43,19 @@ export class NodeThread {
   /** Starts one node for each port in the message. */
   startNodes(message: StartNodesMessage): void {
     this.#worker.postMessage(message, message.ports);
+  }
+
+  /** Moves the time of the thread's cluster, and resolves when its overdue files are deleted. */
+  async skipTime(skippedMs: number): Promise<void> {
+    const { port1, port2: port } = new MessageChannel();
+    this.#worker.postMessage({ skippedMs, port } satisfies MessageToWorker, [port]);
+    try {
+      const reply = await Promise.race([once(port1, 'message'), once(port1, 'close')]);
+      const error = reply[0] as SerialisedError | null | Event;
+      if (error !== null) throw 'code' in error ? unpackError(error) : await this.exited;
+    } finally {
+      port1.close();
+    }
   }
 
   /** Frees the data of the thread's stopped cluster. */

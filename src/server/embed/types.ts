@@ -278,6 +278,12 @@ export type ClusterNode = RunningNode & {
   readonly start: () => Promise<void>;
 };
 
+/** The options of `RunningCluster.advance`. */
+export type AdvanceOptions = {
+  /** How long the jobs may be busy at one due time. Defaults to 30,000 ms. */
+  readonly timeoutMs?: number;
+};
+
 /** An in-memory cluster that runs in this program. */
 export type RunningCluster = {
   /** The nodes. Stop and start them to test how a program handles failures. */
@@ -291,6 +297,17 @@ export type RunningCluster = {
    * other clients continue. It may come from any `connect`, including that of `doozer-client`.
    */
   readonly cutOff: (client: Client) => void;
+  /**
+   * Moves the time of expiring files, schedules and queues by a duration such as `'25h'`, for all clients in this
+   * process. Each due time runs in order. It resolves when the files have expired, and each run has had one attempt.
+   * Leases, locks, timeouts and `Date` keep the real time.
+   *
+   * @throws ERR_BAD_ARGUMENT if a job runs in another process; ERR_TIMEOUT if a function does not return;
+   * ERR_NO_LEADER; ERR_STOPPED.
+   */
+  readonly advance: (duration: string, options?: AdvanceOptions) => Promise<void>;
+  /** Returns the cluster's time, which includes all calls of `advance`. */
+  readonly now: () => Date;
   /** Ends `cutOff`. The client connects again by itself. */
   readonly reconnect: (client: Client) => void;
   /**

@@ -55,7 +55,7 @@ const readStatus = async (path = '/job') => (await ask('status', path)).value;
 const sleep = (ms) => new Promise((resolve) => world.clock.after(ms, resolve));
 
 describe('the processes of a schedule', () => {
-  it('are missed when the lease that outlasts the last one has expired', async () => {
+  it('are missed when the files that outlast them have expired', async () => {
     const renewed = new Set();
     world.nodes[0].fate = ({ kind, leases }) => {
       if (kind === 'keepAlive') for (const id of leases) renewed.add(id);
@@ -64,17 +64,19 @@ describe('the processes of a schedule', () => {
     const [a, b] = [start('a'), start('b')];
     await advance(18, 1000);
     expect(await readStatus()).toMatchObject({ state: 'waiting', processes: ['a', 'b'] });
+    const operator = world.client();
+    const recent = await operator.walk('/job/.processes/*.recent.process').toArray();
+    expect(recent).toHaveLength(2);
+    for (const { lease } of recent) {
+      expect(renewed).toContain(lease);
+      expect(await operator.renew(lease)).toBeGreaterThanOrEqual(300_000);
+    }
     void a.client.close();
     b.stop();
     await advance(1);
     world.originMs += 600_000;
     expect(await readStatus()).toMatchObject({ state: 'waiting', processes: [] });
-    const operator = world.client();
-    for await (const { lease } of operator.walk('/job/.processes/*')) {
-      expect(renewed).toContain(lease);
-      expect(await operator.renew(lease)).toBeGreaterThanOrEqual(300_000);
-      await operator.revoke(lease);
-    }
+    for await (const { path } of operator.walk('/job/.processes/*')) await operator.delete(path);
     expect(await readStatus()).toMatchObject({ state: 'no process', needsAttention: true });
     expect(warnings).toEqual([]);
   });

@@ -9,6 +9,7 @@ import { type CatchUp, findDue } from './due.ts';
 
 /** A run that kills its process must not hold up the later times for ever. */
 const interruptedAttemptsMax = 3;
+const never = Number.POSITIVE_INFINITY;
 
 /** What one process knows about the schedule. */
 export type Situation = Pick<ScheduleRecord, 'expression' | 'timeZone'> & {
@@ -24,7 +25,13 @@ export type Situation = Pick<ScheduleRecord, 'expression' | 'timeZone'> & {
 export type OpenRecord = ScheduleRecord & { readonly openMs: number };
 
 export type Step =
-  | { readonly kind: 'run'; readonly record: OpenRecord; readonly delayMs: number }
+  | {
+      readonly kind: 'run';
+      readonly record: OpenRecord;
+      readonly delayMs: number;
+      /** When a later time would take the place of this one. */
+      readonly untilMs: number;
+    }
   /** The open time cannot be repeated before a later one is due. */
   | { readonly kind: 'wait'; readonly delayMs: number }
   | { readonly kind: 'giveUp'; readonly record: OpenRecord }
@@ -34,7 +41,7 @@ export function decide(record: ScheduleRecord, situation: Situation): Step {
   const { catchUp, next, nowMs } = situation;
   if (isOpen(record)) return resume(record, situation);
   const found = openDueTime(record, situation, catchUp);
-  if (isOpen(found)) return { kind: 'run', record: found, delayMs: 0 };
+  if (isOpen(found)) return { kind: 'run', record: found, delayMs: 0, untilMs: never };
   return { kind: 'sleep', record: { ...found, nextMs: next(Math.max(found.throughMs, nowMs)) } };
 }
 
@@ -56,11 +63,13 @@ function resume(record: OpenRecord, situation: Situation): Step {
   const hasFailed = hasEnded && last.error !== stoppedRunError;
   const holdsUpLaterTimes =
     catchUp === 'all' || (catchUp === 'latest' && !hasFailed && attempts < interruptedAttemptsMax);
-  if (holdsUpLaterTimes) return { kind: 'run', record, delayMs };
+  if (holdsUpLaterTimes) return { kind: 'run', record, delayMs, untilMs: never };
   if (isOpen(openDueTime(closeTime(record), situation, 'latest')))
     return { kind: 'giveUp', record };
-  const leftMs = (next(Math.max(openMs, nowMs)) ?? Number.POSITIVE_INFINITY) - nowMs;
-  return leftMs <= delayMs ? { kind: 'wait', delayMs: leftMs } : { kind: 'run', record, delayMs };
+  const untilMs = next(Math.max(openMs, nowMs)) ?? never;
+  return untilMs - nowMs <= delayMs
+    ? { kind: 'wait', delayMs: untilMs - nowMs }
+    : { kind: 'run', record, delayMs, untilMs };
 }
 
 /** Returns the record with the time that is due, if any, as its open one. */

@@ -71,11 +71,11 @@ export class Presence {
     if (connections.isClosed) return;
     const confirmed = new AbortController();
     const onSettled = (): void => confirmed.abort(null);
-    (isLast ? this.#leases.release() : this.#withdraw()).then(onSettled, onSettled);
+    void Promise.allSettled([this.#withdraw(), isLast && this.#leases.release()]).then(onSettled);
     if (this.#processId !== null) await pause(clock, leaveMs, confirmed.signal);
   }
 
-  /** Takes this schedule's files off the leases, which the client's other schedules still use. */
+  /** Takes this schedule's files off the leases, which other schedules may use, and which a test's clock does not move. */
   async #withdraw(): Promise<void> {
     const { client, processName } = this.#runner.deps;
     if (this.#processId === null) return;

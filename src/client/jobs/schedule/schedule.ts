@@ -9,14 +9,15 @@ import {
   scheduleFileName,
   stoppedRunError,
 } from '../../../core/locks/index.ts';
-import { pause } from '../../../io/async/index.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
 import { captureOptions, checkString, scheduleRules, warn } from '../../common/index.ts';
 import type { Holder } from '../../locks/index.ts';
+import { Activity } from '../activity.ts';
+import { findSetback } from '../attempt.ts';
 import { RunRecord } from '../run-record.ts';
 import { checkJobArguments, Runner } from '../runner.ts';
 import type { JobDeps, NextTime } from '../types.ts';
-import { closeTime, decide, type OpenRecord, type Situation } from './decide.ts';
+import { closeTime, decide, type OpenRecord, type Situation, type Step } from './decide.ts';
 import { catchUpModes } from './due.ts';
 import { serveTrigger } from './manual-run.ts';
 import { Presence } from './presence.ts';
@@ -33,10 +34,11 @@ const hungMsMin = 60_000;
 
 type Schedule = Pick<Situation, 'catchUp' | 'expression' | 'next' | 'timeZone'> & {
   readonly runner: Runner;
+  readonly activity: Activity;
   readonly file: RunRecord;
   readonly presence: Presence;
   readonly task: (run: ScheduledRun) => unknown;
-  /** On the monotonic clock. */
+  /** By `Activity.steadyMs`. */
   readonly startedAtMs: number;
   /** The time of this process's previous turn. */
   turnMs: number | null;
@@ -45,6 +47,9 @@ type Schedule = Pick<Situation, 'catchUp' | 'expression' | 'next' | 'timeZone'> 
 /** When to take the lock again: once `waitMs` have passed, and the local clock shows `atMs`. */
 type Wake = { readonly waitMs: number; readonly atMs: number };
 
+/** When the process asked for the lock. The node's stamp on its entry is outdated once a test skips more time. */
+type Queued = { readonly atMs: number; readonly skippedMs: number };
+
 const atOnce: Wake = { waitMs: 0, atMs: 0 };
 
 export async function schedule(
@@ -52,7 +57,7 @@ export async function schedule(
   [path, expression, task, given]: readonly [string, string, Schedule['task'], ScheduleOptions],
 ): Promise<void> {
   const { calendar, clock } = deps;
-  const startedAtMs = clock.now();
+  const calledAtMs = clock.now();
   const options = captureOptions(given, scheduleRules);
   const { catchUp = 'latest', timeZone = 'UTC' } = options;
   checkString(expression, 'cron expression');
@@ -61,30 +66,42 @@ export async function schedule(
   if (!catchUpModes.includes(catchUp))
     throw new TypeError(`"catchUp" must be "latest", "all" or "none", not ${String(catchUp)}`);
   const next = calendar.parse(expression, timeZone);
-  const runner = new Runner(deps, path, options);
+  const runner = new Runner(deps, 'schedule', path, options);
   const file = new RunRecord(runner, scheduleFileName);
   const times = { catchUp, expression, next, timeZone };
   const presence = new Presence(runner);
-  const job = { ...times, file, presence, runner, startedAtMs, task, turnMs: null };
-  const { stopped } = runner;
+  const activity = new Activity(runner);
+  const startedAtMs = activity.steadyMs() - (clock.now() - calledAtMs);
+  const job = { ...times, activity, file, presence, runner, startedAtMs, task, turnMs: null };
 
   try {
     await file.runJob(async () => {
-      const queuedAtMs = clock.now();
-      const { atMs, waitMs } = await file.withLock((holder) => takeTurn(job, holder, queuedAtMs));
-      const { requested } = presence;
-      if (waitMs > 0) await pause(clock, Math.min(waitMs, clockCheckMs), stopped, requested);
-      while (!stopped.aborted && !requested.aborted && calendar.nowMs() < atMs)
-        await pause(clock, Math.min(atMs - calendar.nowMs(), clockCheckMs), stopped, requested);
+      const queued = { atMs: clock.now(), skippedMs: activity.skippedMs };
+      await sleep(job, await file.withLock((holder) => takeTurn(job, holder, queued)));
       return null;
     });
   } finally {
+    activity.end();
     await presence.leave();
   }
 }
 
+/** Returns early for a manual run. */
+async function sleep({ activity, presence, runner }: Schedule, wake: Wake): Promise<void> {
+  const { deps, stopped } = runner;
+  const { requested } = presence;
+  const earliestMs = activity.steadyMs() + Math.min(wake.waitMs, clockCheckMs);
+  while (!stopped.aborted && !requested.aborted) {
+    const nowMs = deps.calendar.nowMs();
+    const leftMs = Math.max(earliestMs - activity.steadyMs(), wake.atMs - nowMs);
+    if (leftMs <= 0) return;
+    const rest = { untilMs: nowMs + leftMs };
+    await activity.rest(Math.min(leftMs, clockCheckMs), rest, stopped, requested);
+  }
+}
+
 /** Makes at most one attempt. */
-async function takeTurn(job: Schedule, holder: Holder, queuedAtMs: number): Promise<Wake> {
+async function takeTurn(job: Schedule, holder: Holder, queued: Queued): Promise<Wake> {
   const { file, next, runner } = job;
   const { calendar, client, clock } = runner.deps;
   // Reading the record may write it, which must not outlast the lock if the other read fails.
@@ -94,10 +111,10 @@ async function takeTurn(job: Schedule, holder: Holder, queuedAtMs: number): Prom
     client.read(holder.entry.path, { signal: runner.stopped }),
   ]).finally(() => reading);
   const localMs = calendar.nowMs();
-  const stampMs = entry.file?.by?.time;
-  const nodeMs = stampMs ? stampMs + clock.now() - queuedAtMs : localMs;
+  const stampMs = queued.skippedMs === job.activity.skippedMs && entry.file?.by?.time;
+  const nodeMs = stampMs ? stampMs + clock.now() - queued.atMs : localMs;
   const nowMs = Math.floor(Math.min(localMs, nodeMs + nodeSlackMs));
-  const startMs = Math.floor(nowMs - (clock.now() - job.startedAtMs));
+  const startMs = Math.floor(nowMs - (job.activity.steadyMs() - job.startedAtMs));
   const record = loadRecord(job, text, { localMs, nodeMs, nowMs, startMs });
   job.turnMs = nowMs;
 
@@ -118,11 +135,28 @@ async function takeTurn(job: Schedule, holder: Holder, queuedAtMs: number): Prom
     await giveUp(job, holder, step.record, nowMs);
     return atOnce;
   }
-  // Under the lock, so that the delay holds for all processes together.
-  if (step.delayMs > 0) await pause(clock, step.delayMs, runner.stopped, holder.entry.lost);
+  if (step.delayMs > 0 && !(await awaitDelay(job, holder, step))) return atOnce;
   if (step.kind === 'run' && !runner.stopped.aborted && !holder.entry.isLost)
     await run(job, holder, step.record, nowMs + step.delayMs);
   return atOnce;
+}
+
+/**
+ * Waits under the lock, so that the delay holds for all processes together. Returns false if a test has moved the
+ * time to a later due time.
+ */
+async function awaitDelay(
+  { activity, runner }: Schedule,
+  { entry }: Holder,
+  step: Extract<Step, { readonly delayMs: number }>,
+): Promise<boolean> {
+  const { calendar } = runner.deps;
+  const endMs = calendar.nowMs() + step.delayMs;
+  const times =
+    step.kind === 'wait' ? { untilMs: endMs } : { untilMs: step.untilMs, retryAtMs: endMs };
+  const rest = { ...times, speaksForAll: true };
+  const isMoved = await activity.rest(step.delayMs, rest, runner.stopped, entry.lost);
+  return !isMoved || calendar.nowMs() < rest.untilMs;
 }
 
 /** Returns the stored record, or else a new one. Warns of wrong clocks. */
@@ -231,8 +265,8 @@ async function attempt(
       return task(Object.assign(given, { due, isManual: dueMs === null }));
     },
   });
-  const setback = outcome.kind === 'stopped' ? outcome.loss : outcome.kind === 'failed' && outcome;
-  if (setback) runner.report(setback);
+  const setback = findSetback(outcome);
+  if (setback !== null) runner.report(setback);
   return must(ended, 'an attempt that has returned has a result');
 }
 

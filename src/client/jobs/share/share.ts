@@ -25,7 +25,7 @@ export async function share(
   const { count, each, options } = checkShareArguments(...args);
   const { onRetry } = options;
   const toShardId = (name: string): number | string => (each === null ? Number(name) : name);
-  const runner = new Runner(deps, path, {
+  const runner = new Runner(deps, 'share', path, {
     ...options,
     onRetry:
       onRetry && ((error, shard) => onRetry(error, shard === undefined ? null : toShardId(shard))),
