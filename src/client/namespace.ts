@@ -97,6 +97,7 @@ import {
   withLeftMs,
   writeIfRevision,
 } from './data/index.ts';
+import { createJobDeps } from './job-deps.ts';
 import type {
   JobDeps,
   NamedShard,
@@ -875,17 +876,8 @@ export class Namespace {
   }
 
   #createJobDeps(): JobDeps {
-    const client = {
-      ...this.#lockQueueClient,
-      campaign: this.campaign.bind(this),
-      delete: this.delete.bind(this),
-      deleteTree: this.deleteTree.bind(this),
-      lock: this.lock.bind(this),
-      revision: this.revision.bind(this),
-      set: this.set.bind(this),
-      stat: this.stat.bind(this),
-    };
-    registerChangesSource(client, {
+    const deps = createJobDeps(this.#components, this, this.#lockQueueClient);
+    registerChangesSource(deps.client, {
       walk: (...args) => this.#walk(...args),
       watch: (glob, bounds, scopeId) =>
         this.#watches.startGrouped(`Cannot watch ${glob}`, glob, bounds, {
@@ -893,19 +885,7 @@ export class Namespace {
           scopeId,
         }),
     });
-    const { calendar, diagnostics, drainController, holders, processLeases, processName } =
-      this.#components;
-    const drainSignal = drainController.signal;
-    return {
-      ...this.#requests.deps,
-      calendar,
-      client,
-      diagnostics,
-      drainSignal,
-      holders,
-      processLeases,
-      processName,
-    };
+    return deps;
   }
 
   /** Returns the leader of the election at `path`, or `null` if there is none. */

@@ -2,7 +2,6 @@
 // which calls a function and stops it. `lead`, `once`, `schedule` and `share` only decide what to run.
 // No run is recorded as done if its function could have seen a request to stop.
 export type { JobResult, JobState, JobStatus } from '../../core/jobs/index.ts';
-export type { Rest, TestClock, TimedJob } from './activity.ts';
 export { type Job, openJob } from './control/job.ts';
 export { type LeaderTask, type LeadOptions, lead } from './lead.ts';
 export { once } from './once.ts';
@@ -18,4 +17,5 @@ export type {
   ShareOptions,
 } from './share/types.ts';
 export { jobWatchTerms } from './share/view.ts';
-export type { Calendar, JobDeps, OnceOptions, Run } from './types.ts';
+export type { Rest, TestClock, TimedJob } from './test-clock.ts';
+export type { Calendar, JobClient, JobDeps, OnceOptions, Run } from './types.ts';

@@ -11,8 +11,8 @@ import type {
   QueueClient,
 } from '../locks/index.ts';
 import type { Diagnostics } from '../transport/index.ts';
-import type { TestClock } from './activity.ts';
 import type { ProcessLeases } from './schedule/process-leases.ts';
+import type { TestClock } from './test-clock.ts';
 
 /** One attempt at the work of `once` or `schedule`. */
 export type Run = Pick<Lock, 'guard' | 'token'> & {

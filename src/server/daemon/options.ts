@@ -5,7 +5,6 @@ import type { Authority, TlsProtocol } from '../../io/tls/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import type { RetentionPolicy } from '../backup/index.ts';
 import type { InstanceOptions } from '../lifecycle/index.ts';
-import type { Node } from '../node/index.ts';
 import type { EndpointUrl } from './config/urls.ts';
 
 /** The node serves the etcd API if `etcd` or `etcdListenUrls` is set. */
@@ -148,8 +147,11 @@ export type Daemon = {
    * @throws ERR_WRONG_CLUSTER if the cluster did not start from `initialEtcdData`.
    */
   readonly waitForEtcd: () => Promise<boolean>;
-  /** Returns the node if it leads, so that a test cluster can move its time. */
-  readonly getLeadingNode: () => Node | null;
+  /**
+   * Moves a test cluster's time, and resolves once the files that expire within `ms` are deleted. Returns false, and
+   * has no effect, unless this node leads. `onSkipped` must move the wall clock, and return its time.
+   */
+  readonly skipTime: (ms: number, onSkipped: () => number) => Promise<boolean>;
   /** Reloads the certificate files immediately. */
   readonly reloadCertificates: () => void;
   readonly logLevel: () => LogLevel;

@@ -35,7 +35,6 @@ import {
   ReplicaInstance,
   startNodeInstance,
 } from '../lifecycle/index.ts';
-import type { Node } from '../node/index.ts';
 import { explainUnreachable, resolveAdvertisedAddress, startOnNextFreePort } from './address.ts';
 import { AddressFollower, type AddressFollowerDeps } from './address-follower.ts';
 import { openBackupStore } from './backup-store.ts';
@@ -57,6 +56,7 @@ import type { Daemon, DaemonOptions } from './options.ts';
 import { PeerNetwork, type PeerNetworkDeps } from './peers/peer-network.ts';
 import { PeerRecord } from './peers/peer-record.ts';
 import { createForkedSearch } from './search-process.ts';
+import { skipTime } from './skip-time.ts';
 import { NodeCertificates } from './tls.ts';
 
 /**
@@ -352,10 +352,10 @@ class RunningDaemon implements Daemon {
     return this.#instance?.node.view().lineage?.clusterId ?? null;
   }
 
-  getLeadingNode(): Node | null {
+  async skipTime(ms: number, onSkipped: () => number): Promise<boolean> {
     const instance = this.#instance;
     const isRunning = instance instanceof NodeInstance && !this.#stopController.signal.aborted;
-    return isRunning && instance.node.isLeader() ? instance.node : null;
+    return isRunning && skipTime(instance.node, ms, onSkipped);
   }
 
   get address(): string {

@@ -18,7 +18,7 @@ export type StartTarget = 'node' | 'cluster' | number;
 export type MessageToWorker = StartNodesMessage | SkipTimeMessage | 'discard';
 
 /** Tells the worker to move its cluster's time. It replies on the port with a `SerialisedError` or `null`. */
-export type SkipTimeMessage = {
+type SkipTimeMessage = {
   readonly skippedMs: number;
   readonly port: MessagePort;
 };

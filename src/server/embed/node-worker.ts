@@ -1,7 +1,8 @@
 // The worker thread that runs embedded nodes. It exits only when the program terminates it.
 import { readFileSync, writeSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { limits, must } from '../../base/index.ts';
+import { ClusterError, limits, must } from '../../base/index.ts';
 import { allocateInitialMembers, type Daemon, startDaemon } from '../daemon/index.ts';
 import { MemoryDisk } from './memory-disk.ts';
 import {
@@ -9,10 +10,8 @@ import {
   type MessageToNode,
   type MessageToWorker,
   packError,
-  type SkipTimeMessage,
   type StartNodesMessage,
 } from './messages.ts';
-import { skipTime } from './skip-time.ts';
 import type { LogLine } from './types.ts';
 
 const releaseUrl = new URL(import.meta.resolve('doozer/package.json'));
@@ -30,7 +29,10 @@ const wallClockMs = (): number => Date.now() + aheadMs;
 
 parentPort?.on('message', (message: MessageToWorker) => {
   if (message === 'discard') [members, daemons, aheadMs] = [[], [], 0];
-  else if ('skippedMs' in message) void skip(message);
+  else if ('skippedMs' in message)
+    void skipTime(message.skippedMs)
+      .then(() => null, packError)
+      .then((reply) => message.port.postMessage(reply));
   else void startNodes(message);
 });
 parentPort?.postMessage('loaded');
@@ -40,6 +42,7 @@ const wal = { segmentBytes: 4 * 1024 * 1024, firstSegmentBytes: 64 * 1024, reser
 
 /** A test should not wait long for a restarted node to become a voter. */
 const promoteAfterMs = 200;
+const leaderPollMs = 10;
 
 async function startNodes({
   ports,
@@ -78,12 +81,20 @@ async function startNodes({
   }
 }
 
-async function skip({ port, skippedMs }: SkipTimeMessage): Promise<void> {
+async function skipTime(ms: number): Promise<void> {
   const moveWallClock = (): number => {
-    aheadMs += skippedMs;
+    aheadMs += ms;
     return wallClockMs();
   };
-  port.postMessage(await skipTime(daemons, skippedMs, moveWallClock).then(() => null, packError));
+  const endMs = performance.now() + limits.requestTimeoutMs;
+  do {
+    for (const daemon of daemons) if (await daemon.skipTime(ms, moveWallClock)) return;
+    await sleep(leaderPollMs);
+  } while (performance.now() < endMs);
+  throw new ClusterError(
+    'ERR_NO_LEADER',
+    'Cannot advance the time: the cluster has no leader; start a majority of its nodes',
+  );
 }
 
 async function runNode(
