@@ -34,7 +34,7 @@ const isolatedTests = findTests(
 /** These start no processes or real clusters, and do not need the bundles. */
 const unitTests = [
   inDirectories('{base,core}'),
-  'test/{client,client/locks,protocol,protocol/etcd}/*.test.ts',
+  'test/{client,client/jobs/queue,client/locks,protocol,protocol/etcd}/*.test.ts',
   inDirectories('server/{autopilot,node,values,wal,api/rpc}'),
 ];
 /** These run whole nodes on simulated time. */

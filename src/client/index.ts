@@ -85,6 +85,7 @@ export {
   when,
 } from './data/index.ts';
 export type {
+  AddOptions,
   Calendar,
   CheckpointConverter,
   Job,
@@ -95,6 +96,8 @@ export type {
   LeadOptions,
   NamedShard,
   OnceOptions,
+  Queue,
+  QueueJob,
   Rest,
   Run,
   ScheduledRun,
@@ -104,7 +107,9 @@ export type {
   ShareOptions,
   TestClock,
   TimedJob,
+  WorkOptions,
 } from './jobs/index.ts';
+export { RetryLaterError, UnrecoverableError } from './jobs/index.ts';
 export type {
   CampaignOptions,
   GrantOptions,

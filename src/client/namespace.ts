@@ -102,6 +102,7 @@ import type {
   JobDeps,
   NamedShard,
   OnceOptions,
+  Queue,
   Run,
   ScheduledRun,
   ScheduleOptions,
@@ -116,6 +117,7 @@ import {
   lead,
   once,
   openJob,
+  openQueue,
   schedule,
   share,
 } from './jobs/index.ts';
@@ -855,6 +857,31 @@ export class Namespace {
    */
   async once(path: string, work: (run: Run) => unknown, options: OnceOptions = {}): Promise<void> {
     return once(this.#createJobDeps(), path, work, options);
+  }
+
+  /**
+   * Returns the durable queue at `path`, a directory used only for this queue. Each job that `add` has acknowledged
+   * runs at least once, in one of the processes that call `work`. The call sends no request.
+   *
+   * @example
+   * const mails = client.queue<{ to: string }>('/queues/mails');
+   * await mails.add({ to: 'ada@example.com' }, { delay: '10m' });
+   * await mails.work(({ data }) => sendWelcome(data.to), { concurrency: 8 });
+   *
+   * @throws ERR_BAD_PATH
+   */
+  queue<Data = unknown>(path: string): Queue<Data> {
+    checkString(path, 'path');
+    checkAbsolute(path);
+    const root = new Namespace(this.#components, new PathPrefix());
+    const { pendingWork } = this.#requests;
+    const deps = root.#createJobDeps();
+    return openQueue({
+      client: root,
+      deps,
+      path: this.#prefix.prependToDirectory(path),
+      pendingWork,
+    });
   }
 
   /**

@@ -113,6 +113,7 @@ const membersWithoutSignal = [
   'off',
   'namespace',
   'job',
+  'queue',
 ];
 
 /** Writes that are sent with a request number. */

@@ -188,6 +188,17 @@ export const dataLimits = {
   shardNameLengthMax: 1024,
   /** How long the checkpoint of a named shard outlives its file. */
   orphanCheckpointMs: 30 * 86_400_000,
+  /** The JSON of a queued job's data, and the characters of its encoded group or id. More are rejected. */
+  queueJobBytesMax: 512 * kib,
+  queueNameLengthMax: 256,
+  /** The delay of a queued job or of its retry, which is 366 days. A longer one is rejected. */
+  queueDelayMsMax: 366 * 86_400_000,
+  /** The jobs of a queue that one worker runs at once. */
+  queueConcurrencyMax: 10_000,
+  /** The groups with due jobs that take turns. Further ones wait until a group has no more. */
+  queueGroupsMax: 50_000,
+  /** A queued job fails for good when its worker has been lost this often while it ran alone. */
+  queueCrashesMax: 3,
   /** The characters of the error that a job records. */
   jobErrorLengthMax: 500,
   /** How long a schedule may be late, or without a process, before it needs attention. A deployment takes less. */

@@ -32,6 +32,7 @@ const flags: ReadonlySet<string> = new Set([
   'force',
   'ifAbsent',
   'keep',
+  'inSequence',
   'local',
   'onlyThese',
   'previous',

@@ -61,6 +61,7 @@ export type {
 export type { ClusterUri, InvalidUri } from '../discovery/index.ts';
 export { parseUri } from '../discovery/index.ts';
 export type {
+  AddOptions,
   Admin,
   AppliedConfig,
   ApplyConfigOptions,
@@ -129,6 +130,8 @@ export type {
   OperationOf,
   PlaceOptions,
   PlaceOptions as QueueEntryOptions,
+  Queue,
+  QueueJob,
   Reading,
   Reading as ReadResult,
   ReadOptions,
@@ -154,6 +157,7 @@ export type {
   WalkedFile,
   WatchOptions,
   WindowOptions,
+  WorkOptions,
 } from '../index.ts';
 export {
   count,
@@ -167,6 +171,8 @@ export {
   oldestRevision,
   put,
   RejectedConfigError,
+  RetryLaterError,
+  UnrecoverableError,
   when,
 } from '../index.ts';
 export { connect } from './connect.ts';

@@ -39,10 +39,13 @@ export class PathPrefix {
   prependToTransaction(branches: Branches): Branches {
     const add = <Part extends { readonly path: string } | { readonly prefix: string }>(
       part: Part,
-    ): Part =>
-      'path' in part
+    ): Part => {
+      // The operations of `Queue.adding` name the same files in every namespace.
+      if ('isAbsolute' in part) return part;
+      return 'path' in part
         ? { ...part, path: this.prepend(part.path) }
         : { ...part, prefix: this.prepend(part.prefix) };
+    };
     const { compares, ifFalse, ifTrue } = branches;
     return {
       compares: compares.map((compare) => this.prependToCompare(compare)),

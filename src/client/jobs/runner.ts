@@ -44,7 +44,7 @@ export function checkJobArguments(
   if (onRetry !== undefined) checkFunction(onRetry, 'onRetry option');
 }
 
-/** One call of `lead`, `once`, `schedule` or `share`, from its start until it stops or fails. */
+/** One call of `lead`, `once`, `schedule`, `share` or `work`, from its start until it stops or fails. */
 export class Runner {
   readonly deps: JobDeps;
   /** The method that was called, such as `schedule`. */
@@ -169,6 +169,7 @@ export class Runner {
 
   /**
    * Measures until `signal` is aborted, and then reports a stall of the process if that has cost the lease.
+   * Returns true in that case.
    *
    * With `adaptsLease`, the next lease outlasts such a stall, or the work would be repeated for ever. It has its
    * usual length again after a measurement without one.
@@ -177,16 +178,17 @@ export class Runner {
     signal: AbortSignal,
     wasLost: () => boolean,
     adaptsLease = false,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const usualMs = this.options.lengthMs;
     const heldMs = this.#lengthMs;
     const { lastMs, longestMs } = await measureStalls(this.deps.clock, usualMs / 4, signal);
     if (longestMs < usualMs / 2) this.#lengthMs = usualMs;
-    if (lastMs < heldMs / 2 || !wasLost()) return;
+    if (lastMs < heldMs / 2 || !wasLost()) return false;
     if (adaptsLease) this.#lengthMs = Math.min(3 * lastMs, limits.leaseLengthMsMax);
     const next = adaptsLease ? `, and the next one lasts ${this.#lengthMs} ms` : '';
     const text = `The process stalled for up to ${lastMs} ms, so its lease of ${heldMs} ms ended${next}; keep functions from blocking the event loop, or raise "lengthMs"`;
     this.report({ error: new ClusterError('ERR_LOCK_LOST', text, { effect: 'unknown' }) });
+    return true;
   }
 }
 

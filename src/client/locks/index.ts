@@ -13,6 +13,7 @@ export {
 } from './election.ts';
 export { Enqueuer, JoinLimiter } from './enqueuer.ts';
 export { type Holder, type LockContext, LockHolders } from './holders.ts';
+export { LazySignal } from './lazy-signal.ts';
 export { mayBeReissued } from './lease.ts';
 export { ClientLeases, type GrantOptions, type LeaseReport } from './leases.ts';
 export {

@@ -15,6 +15,7 @@ export { displayEtcdKey, displayEtcdNames, displayedEtcdKeyToPath } from './etcd
 export type { Glob } from './glob.ts';
 export { compileGlob } from './glob.ts';
 export { isIndexed } from './indexed.ts';
+export { escapeName, unescapeName } from './names.ts';
 export { findBlockingFiles, findFileAbove } from './obstacles.ts';
 export type { Path, PathBytes } from './path.ts';
 export {

@@ -224,6 +224,19 @@ export const longLivedRows: Record<string, LibraryRow> = {
     checkNotQuiet(outcome.kind === 'pending' ? 'quiet' : 'resumed');
     checkEffect(outage.column, toldBy(outcome), hasRun, describeOutcome(outcome));
   },
+  'Queue.work': async ({ client, directory, observer, sleep }, outage) => {
+    await client.nop();
+    let hasRun = false;
+    const task = () => {
+      hasRun = true;
+    };
+    const outcome = await outage.around(() => client.queue(directory).work(task));
+    if (outcome.kind === 'error')
+      return checkEffect(outage.column, toldBy(outcome), hasRun, describeOutcome(outcome));
+    await observer.queue(directory).add(1);
+    await sleep(10_000);
+    checkNotQuiet(hasRun ? 'resumed' : 'quiet');
+  },
   'NamedShard.save': writing((_client, _path, shard) => shard.save('saved'), {
     prepare: (client, path) =>
       new Promise((resolve, reject) => {

@@ -60,6 +60,7 @@ export const requestRows: Record<string, LibraryRow> = {
     (client) => client.leader(stored.election, { local: true }),
     true,
   ),
+  'Queue.add': writing((client, path) => client.queue(path).add(1)),
   'Job.status': reading(async (client) => (await client.job('/no-job').status()) === null),
   'Job.remove': reading(async (client) => !(await client.job('/no-job').remove())),
   'Job.trigger': reading((client) =>

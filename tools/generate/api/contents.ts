@@ -60,6 +60,13 @@ export const pages: readonly Page[] = [
     types: 'Lock QueueEntryOptions',
   },
   {
+    file: 'queues.md',
+    title: 'Queues',
+    guide: '[A durable queue](../../guides/queue.md)',
+    calls: paths('queue'),
+    types: 'RetryLaterError UnrecoverableError',
+  },
+  {
     file: 'configuration.md',
     title: 'Configuration',
     guide: '[Configuration](../../guides/config.md)',
