@@ -75,7 +75,7 @@ function selectCases(options, tools) {
   });
 }
 
-function createContenders({ builds, peers, etcd, redis }, scratch) {
+function createContenders({ builds, peers, etcd, postgres, redis }, scratch) {
   const ours = builds.map(({ name, folder, nodeArgs, env }) => ({
     ...{ name, system: 'doozer', nodeArgs, env },
     stand: copyBuild(scratch, folder ?? top, name),
@@ -83,7 +83,8 @@ function createContenders({ builds, peers, etcd, redis }, scratch) {
   const others = [
     ...(etcd === null ? [] : ['etcd']),
     ...(peers ? ['zookeeper'] : []),
-    ...(redis === null ? [] : ['redis']),
+    ...(redis === null ? [] : ['redis', 'redis-defaults']),
+    ...(postgres === null ? [] : ['postgres']),
   ];
   return [...ours, ...others.map((name) => ({ name, system: name, stand: null }))];
 }

@@ -11,6 +11,7 @@ Runs each case for several rounds on three loopback nodes, with data on disk and
   --peers             also run etcd and ZooKeeper; installs Debian's packages if they are missing
   --etcd PROGRAM      also run this etcd, such as "etcd" for the one on the PATH; installs what its client needs
   --redis PROGRAM     also run this Redis in ttl-create, such as "redis-server"; needs Go
+  --postgres PATH     also run this PostgreSQL server, for pg-boss in the case "queue"
   --paired DIST DIST  alternate between two builds, and report B relative to A
   --together          run the loads concurrently; best for comparing "node us" on a busy machine
   --dist FOLDER       measure another build: a built checkout or its dist directory
@@ -33,6 +34,7 @@ const spec = {
   peers: { type: 'boolean', default: false },
   etcd: { type: 'string' },
   redis: { type: 'string' },
+  postgres: { type: 'string' },
   paired: { type: 'string' },
   together: { type: 'boolean', default: false },
   dist: { type: 'string' },
@@ -85,6 +87,7 @@ export function parseOptions(words, names, groups = {}) {
     peers: values.peers,
     etcd: values.etcd ?? (values.peers ? 'etcd' : null),
     redis: values.redis ?? null,
+    postgres: values.postgres ?? null,
     together: values.together,
     load: values.load ?? null,
     json: values.json ?? null,

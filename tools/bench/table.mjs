@@ -1,7 +1,7 @@
 // Formats results as a table with one row per metric of each case.
 import { formatNumber, median, pairedRatio, summary } from './statistics.mjs';
 
-const peers = ['etcd', 'zookeeper', 'redis'];
+const peers = ['etcd', 'zookeeper', 'redis', 'redis-defaults', 'postgres'];
 /** A load generator that uses more cores than this may itself be the bottleneck. */
 const loadCoresMax = 0.8;
 /** A system is saturated if it serves less of a paced load than this, or most of it from a queue. */
@@ -88,8 +88,8 @@ function formatTarget(result, metric) {
   const texts = aims.map((aim) => {
     const bound =
       aim.least === undefined ? `<= ${formatNumber(aim.most)}` : `>= ${formatNumber(aim.least)}`;
-    const than = { undefined: '', peer: ' x better', etcd: ' x etcd', zookeeper: ' x zk' };
-    return `${bound}${than[aim.than]}`;
+    const than = { peer: 'better', zookeeper: 'zk' }[aim.than] ?? aim.than;
+    return than === undefined ? bound : `${bound} x ${than}`;
   });
   const verdicts = aims.map((aim) => isMet(result, metric, aim));
   if (verdicts.length === 0 || verdicts.includes(null)) return [texts.join(', '), ''];

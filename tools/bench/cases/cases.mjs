@@ -12,6 +12,7 @@ import { gatewayCases } from './gateway.mjs';
 import { growthCases } from './growth.mjs';
 import { httpWatchesCase } from './http-watches.mjs';
 import { idleCases } from './idle.mjs';
+import { jobCases } from './jobs.mjs';
 import { keysCase } from './keys.mjs';
 import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
@@ -23,6 +24,7 @@ import { neighbourCases } from './neighbours.mjs';
 import { newMemberCase } from './new-member.mjs';
 import { putCallsCase } from './put-calls.mjs';
 import { putCostCases } from './put-costs.mjs';
+import { queueCases } from './queue.mjs';
 import { replicaCases } from './replicas.mjs';
 import { servicesCase } from './services.mjs';
 import { shareCases } from './share.mjs';
@@ -71,6 +73,8 @@ export const cases = [
   ...expiringCases,
   ...lockCases,
   ...shareCases,
+  ...jobCases,
+  ...queueCases,
   servicesCase,
   ...gatewayCases,
   keysCase,
@@ -91,6 +95,7 @@ export const groups = {
   library: libraryCases.map(({ name }) => name),
   limits: limitCases.map(({ name }) => name),
   neighbours: neighbourCases.map(({ name }) => name),
+  queues: queueCases.map(({ name }) => name),
   'etcd-at-scale': [
     ...['etcd-tls-put-64', 'etcd-tls-get-64', 'etcd-history', 'etcd-pod-256', 'etcd-pod-512'],
     ...['kube-fill', 'kube-node', 'kube-cluster', 'kube-first-start'],

@@ -1,4 +1,4 @@
-// Starts a Redis primary and two replicas on loopback, each of which syncs every write.
+// Starts Redis on loopback: a primary and two replicas that sync every write, or one server with the defaults.
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { freeAddresses, poll } from '../../lib/rig.mjs';
@@ -39,4 +39,18 @@ export async function startRedis({ folder, program }) {
     const leader = async () => 0;
     return createCluster({ system: 'redis', addresses, members, leader, healthy, startMember });
   });
+}
+
+export async function startDefaultRedis({ folder, program }) {
+  const addresses = await freeAddresses(1);
+  const [host, port] = addresses[0].split(':');
+  mkdirSync(folder, { recursive: true });
+  const args = ['--bind', host, '--port', port, '--dir', folder];
+  const server = start(program, args, { log: join(folder, 'redis.log') });
+  const ping = () =>
+    runForOutput(join(dirname(program), 'redis-cli'), ['-h', host, '-p', port, 'ping']);
+  await killOnFailure([server], () =>
+    poll('Redis to start', async () => (await ping().catch(() => '')).includes('PONG')),
+  );
+  return createCluster({ system: 'redis-defaults', addresses, members: [server] });
 }

@@ -1,9 +1,10 @@
-// Starts a cluster for a contender: a doozer build, etcd, ZooKeeper or Redis.
+// Starts a cluster for a contender: a doozer build, etcd, ZooKeeper, Redis or PostgreSQL.
 import { dirname, join } from 'node:path';
 import { nodeEnv } from '../nodes.mjs';
 import { startDoozer } from './doozer.mjs';
 import { startEtcd } from './etcd.mjs';
-import { startRedis } from './redis.mjs';
+import { startPostgres } from './postgres.mjs';
+import { startDefaultRedis, startRedis } from './redis.mjs';
 import { startZooKeeper } from './zookeeper.mjs';
 
 let started = 0;
@@ -20,6 +21,9 @@ export function startCluster({ contender, scratch, options }, { etcdArgs, ...mor
   }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   if (contender.system === 'redis') return startRedis({ folder, program: options.redis });
+  if (contender.system === 'redis-defaults')
+    return startDefaultRedis({ folder, program: options.redis });
+  if (contender.system === 'postgres') return startPostgres({ program: options.postgres });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
   return startDoozer({
     ...{ ...more, folder, doozerd },
