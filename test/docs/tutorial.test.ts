@@ -1,10 +1,11 @@
 // @slow
 // Runs the commands of the first two pages of the manual in a shell, against real nodes on free ports.
-import { execSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { execFile, execSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { expect, it } from 'vitest';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { createNpmEnv } from '../../tools/lib/npm-env.mjs';
 import { hasPrograms } from '../support/programs.ts';
@@ -76,3 +77,47 @@ it.runIf(hasPrograms('bash', 'curl')).each(['docs/tutorial.md', 'docs/first-serv
     }
   },
 );
+
+it('takes the service of first-service.md through a week', async () => {
+  const directory = createProject();
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const [[, name, program]] = readFileSync('docs/first-service.md', 'utf8').matchAll(savedProgram);
+  writeFileSync(join(directory, name), program);
+  const week = `
+    import { setTimeout as sleep } from 'node:timers/promises';
+    import { startCluster } from 'doozer/node';
+    const cluster = await startCluster(1);
+    await cluster.advance(\`\${1.5 * 864e5 - (cluster.now() % 864e5)}ms\`); // Noon
+    const shop = (await cluster.connect()).namespace('/shop');
+    await shop.set('/tenants/acme.yaml', 'price: 4\\nperMinute: 2');
+    process.env.DOOZER_URI = cluster.uri;
+    void import('./shop.ts');
+    while (!(await shop.job('/jobs/invoices').status())) await sleep(20);
+    const order = async (key) => {
+      const url = \`http://127.0.0.1:\${process.argv[2]}/acme/orders/\${key}\`;
+      return (await fetch(url, { method: 'POST', headers: { 'idempotency-key': key } })).status;
+    };
+    const statuses = [];
+    for (let day = 1; day <= 7; day++) {
+      statuses.push([await order('first'), await order(\`day\${day}\`), await order('late')].join());
+      await cluster.advance('1d');
+    }
+    statuses.push(await order('first'));
+    await cluster.advance('1m');
+    const invoices = await shop.walk('/invoices/**').toArray();
+    console.log(JSON.stringify({ statuses, euros: invoices.map((file) => parseInt(file.text())) }));
+    process.exit();`;
+  writeFileSync(join(directory, 'week.mjs'), week);
+  const args = ['week.mjs', ...(await freePorts(1)).map(String)];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: directory });
+
+  const lines = stdout.trim().split('\n');
+  expect(JSON.parse(lines.at(-1))).toEqual({
+    // The key of the first order expires after the seventh day.
+    statuses: ['201,201,429', ...Array(6).fill('200,201,429'), 201],
+    euros: [8, 4, 4, 4, 4, 4, 4],
+  });
+  const shipped = lines.flatMap((line) => /^ships (\w+) for acme$/.exec(line)?.[1] ?? []);
+  expect(shipped.join()).toBe('first,day1,day2,day3,day4,day5,day6,day7,first');
+  expect(stderr).toBe('');
+});

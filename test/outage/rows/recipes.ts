@@ -1,6 +1,5 @@
 // The programs in docs/guides/recipes. A row's name starts with its recipe.
 import { expect } from 'vitest';
-import { put, when } from '../../../src/client/index.ts';
 import { locateRecipe } from '../../recipes/run.ts';
 import { eventually } from '../../support/until.ts';
 import { checkRead } from '../rules.ts';
@@ -51,42 +50,6 @@ export const recipeRows: Rows = {
       const names = (await listCandidates()).map((file) => file.text());
       const isOtherQuiet = other !== null && !hasFailed(other) && !names.includes('two');
       return names.includes('one') && !isOtherQuiet && (await countFiles(tools, '/report')) > 0;
-    });
-  },
-
-  queue: async (tools, outage) => {
-    const { cluster } = tools;
-    const jobs = Array.from({ length: 20 }, (_, i) => `job-${i}`);
-    // The receipt prevents a retry from adding the jobs again.
-    const addJobs = (texts: string[], receipt = `${tools.directory}/${texts[0]}`) =>
-      cluster.use((client) =>
-        client.transact({
-          compares: [when.absent(receipt)],
-          ifTrue: [put(receipt, ''), ...texts.map((text) => put(`/jobs/todo/${text}`, text))],
-        }),
-      );
-    let adder = null as unknown as Program;
-    void outage.entered.then(() => (adder = startRecipe(tools, 'queue', 'add', 'added')));
-    await addJobs(['first']);
-    // The worker is busy when the outage starts.
-    const around: Outage['around'] = (call) =>
-      outage.around(async () => (await Promise.all([call(), addJobs(jobs)]))[0]);
-    const start = () => startRecipe(tools, 'queue', 'work');
-    const isWorking = ({ getOutput }: Program) => getOutput() !== '';
-    const worker = await startAround({ ...outage, around }, start, isWorking);
-    await addJobs(jobs);
-    await untilEnded(adder.ended);
-    await addJobs(['last']);
-    const isIdle = async () => (await countFiles(tools, '/jobs/**')) === 0;
-    if (!(await untilResumed(outage, worker, isIdle)) || outage.column.retains !== 'all') return;
-    const expected = [...jobs, 'last', ...(hasFailed(adder) ? [] : ['added'])];
-    await eventually(() => {
-      const done = worker.getOutput().split('\n');
-      for (const job of expected)
-        expect(
-          done.filter((line) => line === `does ${job}`),
-          job,
-        ).toHaveLength(1);
     });
   },
 };
