@@ -8,6 +8,7 @@ import { etcdLimits } from './limits/etcd.ts';
 import { gatewayLimits } from './limits/gateway.ts';
 import { processLimits } from './limits/process.ts';
 import { storageLimits } from './limits/storage.ts';
+import { storesLimits } from './limits/stores.ts';
 import { supervisorLimits } from './limits/supervisor.ts';
 import { kib } from './limits/units.ts';
 import { webLimits } from './limits/web.ts';
@@ -26,6 +27,7 @@ export const limits = {
   ...gatewayLimits,
   ...processLimits,
   ...storageLimits,
+  ...storesLimits,
   ...supervisorLimits,
   ...webLimits,
 } as const;

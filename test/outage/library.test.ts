@@ -47,7 +47,7 @@ function listPublicCalls(): string[] {
   const directory = new URL('../../docs/reference/api/', import.meta.url);
   const withoutCalls = /^(BodyReader|WithBody|Releasable|Event|.*File(Content)?)$/;
   const methods = readdirSync(directory)
-    .filter((name) => name !== 'node.md')
+    .filter((name) => name !== 'node.md' && name !== 'stores.md')
     .map((name) => readFileSync(new URL(name, directory), 'utf8'))
     .flatMap((page) => [...page.matchAll(/<!-- call: (\w+)\.(\w+) -->/g)])
     .filter(([, type]) => !withoutCalls.test(type))

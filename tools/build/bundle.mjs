@@ -31,7 +31,7 @@ const source = (file) => join(top, 'src', file);
 const lib = join(top, 'dist', 'lib');
 /** Uses forward slashes on Windows too, as `filesUnder` does. */
 const nameInLib = (path) => relative(lib, path).replaceAll(sep, '/');
-const library = { doozer: 'client/connect', node: 'server/embed' };
+const library = { doozer: 'client/connect', node: 'server/embed', stores: 'client/stores' };
 const common = {
   absWorkingDir: top,
   metafile: true,
@@ -51,6 +51,7 @@ export async function bundle() {
     bundleModules(),
     bundleClient(),
     bundleEmbeddedNode(),
+    bundleStores(),
     bundlePrograms(),
     bundlePackages(),
   ]);
@@ -69,6 +70,10 @@ export async function bundle() {
   add(
     'doozer-bundled.js',
     `import doozer from './doozer.cjs';\nexport const { ${names} } = doozer;\n`,
+  );
+  add(
+    'stores.js',
+    "import stores from './stores.cjs';\nexport const { rateLimitStore, sessionStore } = stores;\n",
   );
   // The declarations are CommonJS, so that both kinds of module can import them.
   add('types/package.json', '{ "type": "commonjs" }\n');
@@ -159,6 +164,26 @@ const bundleEmbeddedNode = () =>
     inject: [join(top, 'tools', 'build', 'bundle-globals.mjs')],
     plugins: [sharedWithClient, fromPackageFiles],
   });
+
+/** The stores have one form, and work with a client of either. */
+const bundleStores = () =>
+  build({
+    ...commonJs('stores'),
+    minifySyntax: true,
+    plugins: [operationsOnly, builtinsWithoutRequire],
+  });
+
+/** Keeps a second copy of the client out of the stores, which only create the steps of transactions. */
+const operationsOnly = {
+  name: 'operations',
+  setup({ onResolve }) {
+    onResolve({ filter: /./ }, ({ kind, path, resolveDir }) => {
+      if (kind === 'entry-point' || isBuiltin(path)) return undefined;
+      const target = path.startsWith('.') ? { path: join(resolveDir, path) } : { external: true };
+      return { ...target, sideEffects: false };
+    });
+  },
+};
 
 const commonJs = (name) => ({
   ...common,

@@ -26,6 +26,7 @@ export function assembleClientPackage() {
   const read = (...path) => readFileSync(join(...path));
   const { engines, license, version } = JSON.parse(read(top, 'package.json'));
   const types = './types/client/connect/index.d.ts';
+  const storeTypes = './types/client/stores/index.d.ts';
   const manifest = {
     name: 'doozer-client',
     version,
@@ -35,18 +36,31 @@ export function assembleClientPackage() {
     engines,
     main: './doozer.cjs',
     types,
+    typesVersions: { '*': { stores: [storeTypes] } },
     exports: {
       '.': {
         import: { types: './doozer.d.ts', default: './doozer-bundled.js' },
         default: { types, default: './doozer.cjs' },
       },
+      './stores': {
+        import: { types: './stores.d.ts', default: './stores.js' },
+        default: { types: storeTypes, default: './stores.cjs' },
+      },
       './package.json': './package.json',
     },
   };
-  const declarations = [...collectDeclarations(join(lib, types))].map((file) =>
-    relative(lib, file).replaceAll(sep, '/'),
-  );
-  const copied = ['doozer.cjs', 'doozer-bundled.js', 'doozer.d.ts', 'types/package.json'];
+  const declarations = [
+    ...collectDeclarations(join(lib, storeTypes), collectDeclarations(join(lib, types))),
+  ].map((file) => relative(lib, file).replaceAll(sep, '/'));
+  const copied = [
+    'doozer.cjs',
+    'doozer-bundled.js',
+    'doozer.d.ts',
+    'stores.cjs',
+    'stores.js',
+    'stores.d.ts',
+    'types/package.json',
+  ];
   const components = JSON.parse(read(lib, sbomName)).components.filter(({ name }) =>
     Object.hasOwn(licenceByIncludedPackage, name),
   );

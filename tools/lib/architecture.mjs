@@ -50,6 +50,7 @@ export const modules = {
   client:                   { kind: 'ported', may: ['base', 'core/services', 'protocol', 'io/interfaces', 'io/async', 'client/common', 'client/transport', 'client/data', 'client/locks', 'client/jobs', 'client/config', 'client/services'], npm: [] },
   'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
   'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/directories', 'io/tls', 'client', 'client/discovery'], npm: ['croner', 'ws'] },
+  'client/stores':          { kind: 'system', may: ['base', 'client'], npm: [] },
   'server/values':          { kind: 'ported', may: ['base', 'core/tree', 'io/interfaces'], npm: [] },
   'server/wal':             { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'server/values'], npm: [] },
   'server/peer':            { kind: 'ported', may: ['base', 'protocol', 'io/interfaces', 'io/async'], npm: [] },

@@ -94,6 +94,12 @@ export const pages: readonly Page[] = [
     types: 'Admin',
   },
   {
+    file: 'stores.md',
+    title: 'Stores for middleware (`doozer/stores`)',
+    guide: '[Sessions and rate limits](../../guides/stores.md)',
+    calls: 'sessionStore rateLimitStore',
+  },
+  {
     file: 'node.md',
     title: 'Embedded nodes (`doozer/node`)',
     guide: '[Embedding a node](../../guides/embedding.md)',

@@ -13,7 +13,7 @@ export type Declared = {
 /** A function, method or property, with all its overloads. */
 export type Member = { readonly name: string; readonly nodes: readonly ts.NamedDeclaration[] };
 
-const entryFiles = ['client/connect', 'server/embed'].map((module) =>
+const entryFiles = ['client/connect', 'client/stores', 'server/embed'].map((module) =>
   join(top, 'dist/lib/types', module, 'index.d.ts'),
 );
 

@@ -1,4 +1,4 @@
-// Lays out the API reference. Its pages contain every export of `doozer` and `doozer/node`, and every
+// Lays out the API reference. Its pages contain every export of `doozer`, `doozer/stores` and `doozer/node`, and every
 // type that those refer to, so any change of the API shows up in review.
 import ts from 'typescript';
 import { type Page, pages, receivers } from './contents.ts';
@@ -127,7 +127,7 @@ function renderIndex(sheets: readonly Sheet[]): string {
   const rows = sheets.map(
     ({ page, calls }) => `| [${page.title}](${page.file}) | ${linkCalls(calls, page.file)} |`,
   );
-  const introduction = `Import these from \`doozer\` or \`doozer-client\`, except for those of the last page. Each page has its
+  const introduction = `Import these from \`doozer\` or \`doozer-client\`, except for those of the last two pages. Each page has its
 calls with their options first, then the objects that they return, and then the other types.`;
   const table = ['| Page | Calls |', '|---|---|', ...rows].join('\n');
   return `${joinBlocks(['# API reference', notice, introduction, table])}\n`;
