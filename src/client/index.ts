@@ -29,10 +29,19 @@ export type {
 export {
   type AppliedConfig,
   type ApplyConfigOptions,
+  hasRejection,
   InvalidValueError,
+  listMistakes,
+  listObjections,
+  listPrograms,
+  type Objection,
   RejectedConfigError,
   type Schema,
+  type SettingIssue,
   setPromiseGuard,
+  suggestFollowedPath,
+  surveyOrError,
+  toStatusQuery,
 } from './config/index.ts';
 export type {
   Compare,

@@ -1118,8 +1118,8 @@ export class Namespace {
   }
 
   /**
-   * Offers a document to the running programs that follow it, and writes it if they all accept it. It keeps
-   * the document's lease or expiry.
+   * Offers a document to the running programs that follow it, and writes it if they all accept it and no name seems
+   * misspelt. It keeps the document's lease or expiry, and does not write the same text again.
    *
    * @example
    * const { revision } = await client.applyConfig('/tenants/acme.yaml', 'perSecond: 50');

@@ -67,6 +67,18 @@ describe('a client whose node is lost', () => {
     expect(message).toMatch(/^Cannot reach n1:1: .+; n2:1: no response; n3:1: .+$/);
   });
 
+  it('does not suspect a secret that a node has accepted, if that node is slow later', async () => {
+    const { client, world } = begin(1, { secret: 'right' });
+    world.cluster.secret = 'right';
+    expect(await world.outcomeAfter(100, client.get('/a'))).toBe(null);
+    const silent = { send() {}, close() {}, onClose() {}, onMessage() {} };
+    Object.assign(world.dial, { connect: async () => silent });
+    world.nodes[0].die();
+    const read = outcomeOf(client.get('/a', { timeoutMs: 2500 }));
+    await world.clock.advance(4000);
+    expect(read.of().message).toMatch(/n1:1: no response(?!.*secret)/);
+  });
+
   it('extends the connect timeout after a round in which every address was too slow', async () => {
     const { client, world } = begin();
     const { connect } = world.dial;

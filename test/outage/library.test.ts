@@ -37,6 +37,7 @@ const offlineCalls = [
     'Namespace.job',
     'Namespace.queue',
     'Queue.adding',
+    'Configs.getRevision',
     'Lease.leftMs',
     'NamedShard.progress',
   ],

@@ -42,6 +42,42 @@ it("has the library's exports and types, for import and require", async () => {
   );
 });
 
+it('has the stores, whose types and methods suit the middleware', async () => {
+  const packages = ['express', 'express-rate-limit', 'express-session', 'fastify', '@fastify'];
+  for (const name of [...packages, '@types/express', '@types/express-session'])
+    symlinkSync(`${top}/node_modules/${name}`, `${project.folder}/node_modules/${name}`);
+  const required = createRequire(`${project.folder}/`)('doozer-client/stores');
+  expect(Object.keys(required).sort()).toEqual(['rateLimitStore', 'sessionStore']);
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const { address } = await nodes.start('stores', { dataDirectory: null });
+  const [express, fastify] = readExamples('docs/guides/stores.md').map(({ code }) =>
+    code
+      .replaceAll("'doozer", "'doozer-client")
+      .replace('connect()', `connect('${address}')`)
+      .replace('process.env.SESSION_SECRET!', "'s'.repeat(32)"),
+  );
+  const request = `console.log((await fetch(url)).headers.get('x-ratelimit-remaining'));
+    process.exit();`;
+  project.write(
+    'express.ts',
+    `${express}
+    const server = app.listen(0, '127.0.0.1');
+    await new Promise((resolve) => server.once('listening', resolve));
+    const url = 'http://127.0.0.1:' + (server.address() as { port: number }).port;
+    ${request}`,
+  );
+  project.write(
+    'fastify.ts',
+    `${fastify}
+    const url = await app.get('/', () => '').listen({ host: '127.0.0.1' });
+    ${request}`,
+  );
+  expect(await project.compile(['express.ts', 'fastify.ts'], 'nodenext', 'node')).toEqual(success);
+  for (const file of ['express.ts', 'fastify.ts'])
+    expect(await project.run(file)).toEqual({ ...success, out: '99\n' });
+});
+
 it("runs the README's greeter", async () => {
   const nodes = new TestNodes();
   onTestFinished(() => nodes.end());

@@ -2,7 +2,7 @@
 // type-checked. Also runs every example on the library's pages and in docs/guides/embedding.md.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { transformSync } from 'esbuild';
+import { build, transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
@@ -58,6 +58,20 @@ describe('the package, installed into an empty project', () => {
   it('starts a node, writes with the library and reads with the CLI', async () => {
     const [port] = await freePorts(1);
     expect(await project.run('main-job.mjs', String(port))).toEqual(success);
+  });
+
+  it('runs in a bundle of ES modules that has its own conditions', async () => {
+    const contents = `import { parseUri } from 'doozer'; import { sessionStore } from 'doozer/stores';
+      console.log(typeof parseUri, typeof sessionStore);`;
+    await build({
+      ...{ bundle: true, platform: 'node', format: 'esm', conditions: ['development'] },
+      stdin: { contents, resolveDir: project.folder },
+      outfile: `${project.folder}/development.mjs`,
+    });
+    expect(await project.run('development.mjs')).toEqual({
+      ...success,
+      out: 'function function\n',
+    });
   });
 
   it('loads no server code', async () => {

@@ -15,8 +15,8 @@ const vitest = 'vitest run --testTimeout 60000 vitest.spec';
 const tsc = (module) =>
   `tsc --strict --target es2025 --types node --module ${module} --outDir ${module} typed.ts && node ${module}/typed.js`;
 // The bundle runs outside the project, where it cannot find any package.
-const esbuild = (format, file) =>
-  `esbuild program.mjs --bundle --platform=node --format=${format} --outfile=../${file} && node ../${file} "$URI"`;
+const esbuild = (format, file, flags = '') =>
+  `esbuild program.mjs --bundle --platform=node --format=${format} ${flags} --outfile=../${file} && node ../${file} "$URI"`;
 
 const checks = {
   node: 'node program.mjs "$URI"',
@@ -27,6 +27,7 @@ const checks = {
   'TypeScript with commonjs': tsc('commonjs'),
   'TypeScript with node16': tsc('node16'),
   'esbuild to ESM': esbuild('esm', 'bundle.mjs'),
+  'esbuild with a condition': esbuild('esm', 'development.mjs', '--conditions=development'),
   'esbuild to CommonJS': esbuild('cjs', 'bundle.cjs'),
   Bun: 'bun program.mjs "$URI"',
   'startNode under Bun': 'bun embedded.mjs 2>&1 | grep "Bun cannot run an embedded node"',

@@ -4,7 +4,7 @@
 /** The first match counts. */
 const adviceByReason: readonly (readonly [RegExp, string])[] = [
   [
-    /no response to the secret/,
+    /no response to the secret|may delay a wrong secret/,
     'check again, because this node may only be slow; if that persists, check that it has the same secret as the others and the URI (sk=)',
   ],
   [

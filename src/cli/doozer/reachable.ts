@@ -47,7 +47,9 @@ function isOutage(error: unknown): error is ClusterError {
   if (code === 'ERR_LOCK_LOST') return message.endsWith('its lease is lost');
   // A slow node, or a proxy whose node is not up yet, can look like one with other settings.
   if (isMismatch(message))
-    return /no response to the secret|during the TLS handshake/.test(message);
+    return /no response to the secret|may delay a wrong secret|during the TLS handshake/.test(
+      message,
+    );
   return isTemporary(error) && !message.includes('not a valid cluster name');
 }
 

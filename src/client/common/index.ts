@@ -56,7 +56,7 @@ export {
   watchRules,
   windowRules,
 } from './options.ts';
-export { badPathError, checkAbsolute } from './paths.ts';
+export { adviseEncoding, badPathError, checkAbsolute } from './paths.ts';
 export { completePurpose } from './purpose.ts';
 export { parseTtlOptions, type TtlOptions } from './ttl.ts';
 export { setWarningHandler, warn, warnEachTime } from './warnings.ts';

@@ -31,9 +31,11 @@ const flags: ReadonlySet<string> = new Set([
   'failFast',
   'force',
   'ifAbsent',
+  'ignoreSilent',
   'keep',
   'inSequence',
   'local',
+  'new',
   'onlyThese',
   'previous',
   'skipEqual',
@@ -220,7 +222,16 @@ export const configRules = {
 } as const satisfies OptionRules;
 
 export const applyConfigRules = {
-  names: ['ifRevision', 'waitMs', 'check', 'force', ...callOptionNames],
+  names: [
+    'ifRevision',
+    'waitMs',
+    'check',
+    'ignoreSilent',
+    'new',
+    'allow',
+    'force',
+    ...callOptionNames,
+  ],
 } as const satisfies OptionRules;
 
 export const configChangesRules = { names: ['signal', 'skipEqual'] } as const satisfies OptionRules;

@@ -15,6 +15,11 @@ import type { InvalidValueError, Schema } from './schema.ts';
 export type Configs<Value> = ReadonlyMap<string, Value> & {
   /** The documents that are stored in an invalid form, by name. Each keeps its last valid value, if it had one. */
   readonly errors: ReadonlyMap<string, InvalidValueError>;
+  /**
+   * Returns the revision of a document's last write, for `ifRevision`, or 0 if it does not exist. For one of
+   * `errors`, that write is newer than its value.
+   */
+  readonly getRevision: (name: string) => number;
   /** The error that has ended the updates, or `null`. An outage is not such an error. */
   readonly error: Error | null;
   /**
@@ -70,9 +75,11 @@ export async function openConfigs<Value>(
     options,
     createSubject: (context) => new Documents(context, schema),
   });
-  const { errors, values } = follower.live;
+  const { errors, outcomes, values } = follower.live;
   // The handle is the map itself, so that whatever takes a `Map` takes it too.
-  const target = Object.defineProperty(values, 'errors', { value: errors }) as typeof values &
-    Pick<Configs<Value>, 'errors'>;
+  const target = Object.defineProperties(values, {
+    errors: { value: errors },
+    getRevision: { value: (name: string) => outcomes.get(name)?.entry.revision ?? 0 },
+  }) as typeof values & Pick<Configs<Value>, 'errors' | 'getRevision'>;
   return createHandle(target, follower, { toItem: (changes) => changes, getResult: () => {} });
 }

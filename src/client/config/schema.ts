@@ -21,6 +21,7 @@ export type Schema<Value = unknown> = {
 /** Stored data that a schema has rejected. */
 export class InvalidValueError extends Error {
   override readonly name = 'InvalidValueError';
+  readonly code = 'ERR_INVALID_VALUE';
   /** `path` is that of the file or directory. */
   readonly issues: readonly { readonly path: string; readonly message: string }[];
 

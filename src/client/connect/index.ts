@@ -147,6 +147,7 @@ export type {
   Service,
   ServiceOptions,
   SetOptions,
+  SettingIssue,
   Shard,
   ShardTask,
   ShareOptions,

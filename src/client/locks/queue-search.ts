@@ -2,6 +2,7 @@
 import { ClusterError, isExpiry, noLease, truncateForMessage } from '../../base/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
 import type { CallOptions, ListOptions, ReadOptions } from '../common/index.ts';
+import { adviseEncoding } from '../common/index.ts';
 import type { PathPrefix } from '../data/index.ts';
 import { type FileContent, WalkedFile } from '../data/index.ts';
 import type { Listing, Requests } from '../transport/index.ts';
@@ -77,7 +78,9 @@ export function childPath(directory: string, name: string): string {
   if (compileGlob(directory) !== null) return `${directory}/${name}`;
   throw new ClusterError(
     'ERR_BAD_PATH',
-    `"${truncateForMessage(directory)}" is not a valid directory path: ${pathSyntaxHint}`,
+    adviseEncoding(
+      `"${truncateForMessage(directory)}" is not a valid directory path: ${pathSyntaxHint}`,
+    ),
   );
 }
 

@@ -22,7 +22,7 @@ type FastifyStore = {
 };
 
 /** The `store` of express-rate-limit, which calls its methods, and of @fastify/rate-limit, which constructs it. */
-export type RateLimitStore = {
+export type SharedRateLimitStore = {
   new (settings: object): FastifyStore;
   readonly prefix: string;
   init(settings: { readonly windowMs: number; readonly limit?: unknown }): void;
@@ -45,7 +45,7 @@ export function rateLimitStore(
   client: Namespace,
   directory: string,
   options: RateLimitStoreOptions = {},
-): RateLimitStore {
+): SharedRateLimitStore {
   const { limit, ...others } = options;
   if (Object.keys(others).length > 0 || !['function', 'undefined'].includes(typeof limit))
     throw new TypeError(
@@ -69,7 +69,7 @@ function createExpressStore(
   counters: Counters,
   directory: string,
   findLimit: RateLimitStoreOptions['limit'],
-): Pick<RateLimitStore, keyof RateLimitStore> {
+): Pick<SharedRateLimitStore, keyof SharedRateLimitStore> {
   let [windowMs, fixedLimit] = [60_000, Number.POSITIVE_INFINITY];
   const locate = (key: string): string => toPath(windowMs, String(key));
   return {

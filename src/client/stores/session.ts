@@ -17,7 +17,7 @@ type MiddlewareValue = any;
 type StoreCallback = (error: MiddlewareValue, result?: MiddlewareValue) => void;
 
 /** The `store` of express-session and @fastify/session, which call its methods. */
-export type SessionStore = EventEmitter & {
+export type SharedSessionStore = EventEmitter & {
   get(id: string, callback: StoreCallback): void;
   set(id: string, session: object, callback?: StoreCallback): void;
   touch(id: string, session: object, callback?: StoreCallback): void;
@@ -37,7 +37,7 @@ export type SessionStore = EventEmitter & {
  *
  * @throws ERR_BAD_PATH
  */
-export function sessionStore(client: Namespace, directory: string): SessionStore {
+export function sessionStore(client: Namespace, directory: string): SharedSessionStore {
   return new ClusterSessionStore(openDirectory(client, directory));
 }
 
@@ -108,7 +108,7 @@ type ExpressClasses = {
   readonly cookiePrototype: object;
 };
 
-class ClusterSessionStore extends EventEmitter implements SessionStore {
+class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
   /** express-session assigns this. It gives the request a new id and an empty session. */
   declare generate: (request: ExpressRequest) => void;
   readonly #files: Namespace;
@@ -120,7 +120,7 @@ class ClusterSessionStore extends EventEmitter implements SessionStore {
   }
 
   get(id: string, callback: StoreCallback): void {
-    report(this.#read(id), callback);
+    report(this.#get(id), callback);
   }
 
   set(id: string, session: Session, callback?: StoreCallback): void {
@@ -174,6 +174,13 @@ class ClusterSessionStore extends EventEmitter implements SessionStore {
     this.generate(probe);
     const Session = probe.session.constructor as ExpressClasses['Session'];
     return { Session, cookiePrototype: Object.getPrototypeOf(probe.session.cookie) };
+  }
+
+  async #get(id: string): Promise<Session | null> {
+    const session = await this.#read(id);
+    // Without `rolling`, @fastify/session reports no other use of an unchanged session.
+    if (session?.[metadataKey] && !session.cookie?.expires) await this.#touch(id, session);
+    return session;
   }
 
   async #read(id: string): Promise<Session | null> {

@@ -98,6 +98,7 @@ export class ConnectionManager {
   #leaderSwitch: Promise<void> | null = null;
   #failedDialRounds = 0;
   #idleDialRounds = 0;
+  #wasSecretAccepted = false;
   #slowDialRounds = 0;
   #refreshTimer: Timer | null = null;
   readonly #closeController = new AbortController();
@@ -328,8 +329,17 @@ export class ConnectionManager {
         if (this.#connection === null) this.#dialFailures.recordAttempt(address);
         let connection: Connection;
         try {
-          const options = { ...this.#deps, hello, secretAdvice, signal, timeoutMs };
+          const wasSecretAccepted = this.#wasSecretAccepted;
+          const options = {
+            ...this.#deps,
+            hello,
+            secretAdvice,
+            signal,
+            timeoutMs,
+            wasSecretAccepted,
+          };
           connection = this.#verifyCluster(await openConnection(address, options));
+          this.#wasSecretAccepted = true;
         } catch (error) {
           failedAfter(clock.now() - startedMs);
           throw error;

@@ -306,6 +306,8 @@ export class Connection {
 }
 
 type OpenConnectionOptions = {
+  /** True if a node has accepted this client's secret before. */
+  readonly wasSecretAccepted?: boolean;
   readonly dial: Dial;
   readonly clock: Clock;
   readonly hello: ClientHello;
@@ -324,7 +326,7 @@ type OpenConnectionOptions = {
  */
 export async function openConnection(
   address: string,
-  { clock, dial, hello, secretAdvice, signal, timeoutMs }: OpenConnectionOptions,
+  { clock, dial, hello, secretAdvice, signal, timeoutMs, wasSecretAccepted }: OpenConnectionOptions,
 ): Promise<Connection> {
   const closed = (): ClusterError => unreachable(address, 'the client is closed');
   if (signal.aborted) throw closed();
@@ -341,7 +343,12 @@ export async function openConnection(
       failed(failure);
     };
     const timer = startDeadline(clock, leftMs, () => {
-      const hint = hello.secret === '' ? '' : ' to the secret; nodes delay it if that is wrong';
+      // A node delays its refusal of a secret only briefly, so a longer silence has another cause.
+      const mayBeRefusal =
+        hello.secret !== '' && !wasSecretAccepted && leftMs < 2 * limits.wrongSecretMsMax;
+      const hint = mayBeRefusal
+        ? ' in time; the node may be slow, or may delay a wrong secret'
+        : '';
       if (connection === null) fail(unreachable(address, `no response${hint}`));
     });
     socket.onClose((reason) => {

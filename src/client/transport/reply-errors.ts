@@ -1,5 +1,6 @@
 import { ClusterError, errorCodes } from '../../base/index.ts';
 import type { NativeReply } from '../../protocol/native/index.ts';
+import { adviseEncoding } from '../common/index.ts';
 
 type ErrorReply = Extract<NativeReply, { kind: 'error' }>;
 
@@ -13,7 +14,7 @@ export function toClusterError(reply: ErrorReply, action: string): ClusterError 
   const { effect } = reply;
   const isUncertain = effect === 'unknown' && errorCodes[reply.code].effect === 'none';
   const code = isUncertain ? 'ERR_OUTCOME_UNKNOWN' : reply.code;
-  const message = reply.detail === '' ? `${action}: ${reply.code}` : reply.detail;
+  const message = reply.detail === '' ? `${action}: ${reply.code}` : adviseEncoding(reply.detail);
   const { leaderAddress, oldest } = reply;
   return Object.assign(
     new ClusterError(code, message, { effect }),

@@ -1,6 +1,7 @@
 // Lets the programs that follow a configuration check any write to its files.
 import { ClusterError, limits, TransactionSplitter } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { hasRejection, listPrograms, surveyOrError } from '../../client/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import { ancestorPaths, type Path } from '../../core/paths/index.ts';
 import {
@@ -10,7 +11,7 @@ import {
   replicaIsAway,
 } from '../../protocol/native/index.ts';
 import { directoryPrefix, walkPrefix } from '../files/listing.ts';
-import { hasRejection, isSilent, listPrograms, surveyOrError } from './programs.ts';
+import { isSilent } from './programs.ts';
 
 type OfferedFile = ConfigQuery['files'][number];
 export type ReadBody<File> = (file: File) => Promise<OfferedFile['body']> | OfferedFile['body'];

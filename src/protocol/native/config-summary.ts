@@ -76,11 +76,17 @@ const isWithin = (name: string, outer: string): boolean =>
  * Returns a line for each setting of the configuration at `path` that no program is known to read. With
  * `written`, only those settings count, and a new one that no program can judge gets a line too.
  */
-export function describeUnread(
+export function describeUnread(...args: Parameters<typeof listUnreadFindings>): string[] {
+  const lines = listUnreadFindings(...args).map(({ message }) => message);
+  return listFirst(lines, listedLinesMax);
+}
+
+/** Returns all lines of `describeUnread`, each with the name of its setting. */
+export function listUnreadFindings(
   { programs, unchecked }: ConfigSurvey,
   path: string,
   written?: readonly { readonly setting: string; readonly isNew: boolean }[],
-): string[] {
+): { path: string; message: string }[] {
   // A rejection says more, and comes without a list.
   if (programs.some(({ verdict }) => verdict === 'rejects')) return [];
   // The names of a program that follows a directory around the path mean other settings.
@@ -90,14 +96,15 @@ export function describeUnread(
     const added = (written ?? []).filter(({ isNew }) => isNew).map(({ setting }) => setting);
     if (added.length === 0 || unsureCount === 0) return [];
     const names = listFirst(added, listedAddressesMax).join(', ');
-    return [escapeControls(`no program can tell whether it reads the newly added ${names}`)];
+    const message = escapeControls(`no program can tell whether it reads the newly added ${names}`);
+    return [{ path: '', message }];
   }
   // Copies of one program send the same list.
   const distinct = [...new Map(lists.map((list) => [JSON.stringify(list), list])).values()];
   const similarBySetting = new Map<string, string | null>();
   for (const { setting, similar } of distinct.flat())
     similarBySetting.set(setting, similarBySetting.get(setting) ?? similar);
-  const lines = [...similarBySetting]
+  return [...similarBySetting]
     .filter(
       ([name]) =>
         distinct.every((list) => list.some(({ setting }) => isWithin(name, setting))) &&
@@ -108,9 +115,9 @@ export function describeUnread(
         unsureCount === 0
           ? `no ${unchecked.length === 0 ? '' : 'known '}program reads ${name} through its schema`
           : `${name} is not in the schema of ${formatCount(lists.length, 'program')}, and ${unsureCount} more cannot tell`;
-      return escapeControls(similar === null ? finding : `${finding}; did you mean ${similar}?`);
+      const line = similar === null ? finding : `${finding}; did you mean ${similar}?`;
+      return { path: name, message: escapeControls(line) };
     });
-  return listFirst(lines, listedLinesMax);
 }
 
 /** Returns why an offer must not be written, such as "2 of 3 programs reject it", or `null`. */

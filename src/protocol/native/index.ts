@@ -29,6 +29,7 @@ export {
   formatPrograms,
   listProblems,
   listSurveyFindings,
+  listUnreadFindings,
   toHolderQuery,
 } from './config-summary.ts';
 export { encodeReplies } from './encode-replies.ts';

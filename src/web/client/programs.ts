@@ -1,8 +1,7 @@
 // Asks the programs that follow a file, with the checks of the command line.
 import { limits } from '../../base/index.ts';
+import { listMistakes, listObjections, toStatusQuery } from '../../client/index.ts';
 import { compareDocuments, formatOfDocument } from '../../core/documents/index.ts';
-import { listMistakes, listObjections } from '../../operations/config/doubts.ts';
-import { toStatusQuery } from '../../operations/config/programs.ts';
 import { checkRemoval, checkWrite, type Finding } from '../../operations/config/write-check.ts';
 import { directoryPrefix } from '../../operations/files/listing.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';

@@ -159,8 +159,9 @@ describe('a node with other settings', () => {
     let reason = '';
     await until(async () => {
       reason = await nodes.clientWith({ ...options, openTimeoutMs: 500 }).catch((e) => e.message);
-      return reason.includes('no response to');
+      return reason.includes('no response in time');
     });
+    expect(reason).toContain('the node may be slow');
     const { problems } = summariseCluster(createSurvey(health(0), health(1), reason));
     expect(problems).toMatchObject([{ next: expect.stringMatching(/only be slow.*same secret/) }]);
   });

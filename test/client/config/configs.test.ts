@@ -217,6 +217,8 @@ describe('applyConfig', () => {
       'perSecond: must be positive',
       'perSecond: must be whole',
     ]);
+    expect(error.code).toBe('ERR_CONFIG_REJECTED');
+    expect(error.issues).toContainEqual({ path: 'perSecond', message: 'must be whole' });
     expect((await admin.get('/apply/a.yaml')).revision).toBe(applied.revision);
 
     await admin.applyConfig('/apply/a.yaml', 'perSecond: -1', { force: true });
@@ -229,8 +231,80 @@ describe('applyConfig', () => {
     using _ = await client.configs('/silent/*.yaml', hanging);
     await expect(
       client.applyConfig('/silent/a.yaml', 'perSecond: 1', { waitMs: 1 }),
-    ).rejects.toMatchObject({ programs: [{ verdict: 'silent', issues: [] }] });
+    ).rejects.toMatchObject({
+      code: 'ERR_CONFIG_SILENT',
+      programs: [{ verdict: 'silent', issues: [] }],
+    });
     expect(await client.get('/silent/a.yaml')).toBe(null);
+  });
+
+  test('ignoreSilent passes over a program that does not respond, but not over a rejection', async () => {
+    const options = { ignoreSilent: true, waitMs: 1 };
+    using _ = await client.configs(
+      '/paused/*.yaml',
+      schema.refine(() => new Promise(() => {})),
+    );
+    await client.applyConfig('/paused/a.yaml', 'perSecond: 1', options);
+    using _strict = await client.configs('/strict/*.yaml', schema, quiet);
+    const apply = (more) =>
+      client.applyConfig('/strict/a.yaml', 'perSecond: 0', { ...options, ...patient, ...more });
+    await expect(apply()).rejects.toMatchObject({ code: 'ERR_CONFIG_REJECTED' });
+    await expect(apply({ allow: 'rejected' })).rejects.toThrow(TypeError);
+    expect(await apply({ allow: ['rejected'] })).toMatchObject({ isWritten: true });
+  });
+
+  test('refuses a misspelt setting or path, unless it is declared new', async () => {
+    using _ = await client.configs('/typed/*.yaml', schema.extend({ burst: z.int().optional() }));
+    const apply = (path, text, more) =>
+      client.namespace('/typed').applyConfig(path, text, { ...patient, ...more });
+    const misspelt = 'perSecond: 1\nbrust: 2';
+    await expect(apply('/a.yaml', misspelt)).rejects.toMatchObject({
+      code: 'ERR_CONFIG_NEW_NAME',
+      issues: [{ path: 'brust', message: expect.stringContaining('did you mean burst?') }],
+    });
+    await expect(apply('/b.yml', 'perSecond: 0')).rejects.toThrow(
+      /did you mean \/typed\/b.yaml.*new: true/s,
+    );
+    expect(await client.stat('/typed')).toBe(null);
+    await apply('/a.yaml', misspelt, { new: true });
+    await apply('/a.yaml', `${misspelt}\nregion: eu`);
+    await apply('/b.yml', 'perSecond: 0', { new: true });
+    await expect(client.applyConfig('/ctl/a.json', '{}')).rejects.toMatchObject({
+      code: 'ERR_BAD_PATH',
+    });
+  });
+
+  test('names the setting of each issue', async () => {
+    const nested = z.strictObject({ 'a: b': z.array(z.object({ port: z.int('not: whole') })) });
+    using _ = await client.configs('/named/*.json', nested);
+    const applying = client.applyConfig('/named/a.json', '{"a: b":[{"port":0.5}],"c":1}', patient);
+    await expect(applying).rejects.toMatchObject({
+      issues: [
+        { path: '["a: b"][0].port', message: 'not: whole' },
+        { path: '', message: expect.stringContaining('Unrecognized key') },
+      ],
+    });
+  });
+
+  test('does not write the same text again, and the map has the revision for ifRevision', async () => {
+    using tenants = await client.configs('/same/*.yaml', schema, quiet);
+    const apply = (text) =>
+      client.applyConfig('/same/a.yaml', text, {
+        ...patient,
+        ifRevision: tenants.getRevision('a'),
+      });
+    const { revision } = await apply('perSecond: 1');
+    await tenants.waitForRevision(revision);
+    expect(await apply('perSecond: 1')).toMatchObject({
+      revision,
+      isWritten: false,
+      programs: [{ verdict: 'accepts' }],
+    });
+    expect((await client.get('/same/a.yaml')).revision).toBe(revision);
+
+    await tenants.waitForRevision(await client.set('/same/a.yaml', 'perSecond: 0'));
+    await expect(apply('perSecond: 0')).rejects.toMatchObject({ code: 'ERR_CONFIG_REJECTED' });
+    expect(await apply('perSecond: 2')).toMatchObject({ isWritten: true });
   });
 
   test('writes nothing if the check returns false', async () => {
@@ -240,7 +314,8 @@ describe('applyConfig', () => {
   });
 
   test('ifRevision also covers a write during the check', async () => {
-    const apply = (options) => client.applyConfig('/guarded.json', '{}', options);
+    let count = 0;
+    const apply = (options) => client.applyConfig('/guarded.json', `[${count++}]`, options);
     const mismatch = { code: 'ERR_REV_MISMATCH' };
     const { programs, revision } = await apply({ ifRevision: 0 });
     expect(programs).toEqual([]);
@@ -256,7 +331,10 @@ describe('applyConfig', () => {
     const apply = (options) => client.applyConfig('/largest.json', text, options);
     const { revision } = await apply({ ifRevision: await client.set('/largest.json', '{}') });
     const check = () => client.delete('/largest.json');
-    await expect(apply({ ifRevision: revision, check })).rejects.toMatchObject({
+    const other = text.replace('{}', '[]');
+    await expect(
+      client.applyConfig('/largest.json', other, { ifRevision: revision, check }),
+    ).rejects.toMatchObject({
       code: 'ERR_REV_MISMATCH',
     });
     expect(await client.get('/largest.json')).toBe(null);

@@ -41,13 +41,26 @@ export async function startFastify(client, { directory, hold, limiter, sessions 
   if (limiter) {
     const { limit: max, windowMs: timeWindow, passOnStoreError: skipOnError, ...rest } = limiter;
     const store = rateLimitStore(client, directory);
-    await app.register(fastifyRateLimit, { keyGenerator, max, timeWindow, skipOnError, ...rest, store });
+    await app.register(fastifyRateLimit, {
+      keyGenerator,
+      max,
+      timeWindow,
+      skipOnError,
+      ...rest,
+      store,
+    });
   }
   if (sessions) {
     const store = sessionStore(client, directory);
     const cookie = { secure: false, ...sessions.cookie };
     await app.register(fastifyCookie);
-    await app.register(fastifySession, { secret, saveUninitialized: false, cookie, store });
+    await app.register(fastifySession, {
+      secret,
+      saveUninitialized: false,
+      ...sessions,
+      cookie,
+      store,
+    });
   }
   const call = (request, method) => request.session[method]();
   for (const [path, route] of Object.entries(createRoutes(call, hold))) app.get(path, route);

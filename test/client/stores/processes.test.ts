@@ -26,7 +26,10 @@ describe.each([
   test('share a session, and a logout in one wins over a save in the other', async () => {
     const there = remoteApps[index];
     const visit = createVisitor();
-    const here = await stage.open(framework, { ...plans[index], hold: () => visit(there, '/logout') });
+    const here = await stage.open(framework, {
+      ...plans[index],
+      hold: () => visit(there, '/logout'),
+    });
     await visit(there, '/login');
     const { cookie } = visit;
     expect(await visit(here, '/slow/write')).toMatchObject({ status: 200, user: 'ada' });

@@ -97,7 +97,14 @@ describe('@fastify/rate-limit', () => {
   test('counts each route or group with its own settings apart', async () => {
     const app = await open('/routes');
     const group = { groupId: 'otp' };
-    const limits = { '/a': undefined, '/b': undefined, '/c': {}, '/d': {}, '/e': group, '/f': group };
+    const limits = {
+      '/a': undefined,
+      '/b': undefined,
+      '/c': {},
+      '/d': {},
+      '/e': group,
+      '/f': group,
+    };
     for (const [url, rateLimit] of Object.entries(limits))
       app.get(url, { config: { rateLimit } }, () => '');
     const statuses = [];

@@ -100,11 +100,22 @@ describe.each([
   test('reports an error, and not a missing session, if the cluster is away', async () => {
     const { app, visit } = await logIn(framework, options);
     const client = await stage.nodes.client(stage.daemon);
-    const other = await stage.open(framework, { client, directory: app.directory, sessions: options });
+    const other = await stage.open(framework, {
+      client,
+      directory: app.directory,
+      sessions: options,
+    });
     await client.close();
     expect(await visit(other)).toMatchObject({ status: 500, code: 'ERR_STOPPED' });
     expect((await visit(app)).user).toBe('ada');
   });
+});
+
+test('Fastify without rolling extends a session that has no expiry', async () => {
+  const { app, visit } = await logIn('Fastify', { rolling: false });
+  await age(app, '1h');
+  await visit(app);
+  expect((await listLive(app))[0].leftMs).toBeGreaterThan(dayMs);
 });
 
 describe('the methods', () => {

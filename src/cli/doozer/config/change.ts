@@ -2,12 +2,18 @@
 import { ClusterError, limits } from '../../../base/index.ts';
 import type { ApplyConfigOptions } from '../../../client/index.ts';
 import {
+  listMistakes,
+  listObjections,
+  type Objection,
+  suggestFollowedPath,
+  toStatusQuery,
+} from '../../../client/index.ts';
+import {
   type Difference,
   formatDifferenceAsJson,
   formatDifferences,
   summariseDifferences,
 } from '../../../core/documents/index.ts';
-import { listMistakes, listObjections, type Objection } from '../../../operations/config/doubts.ts';
 import {
   type Confirmation,
   confirmUse,
@@ -15,8 +21,6 @@ import {
   formatShare,
   isSilent,
   isUnanimous,
-  suggestFollowedPath,
-  toStatusQuery,
   trySurvey,
 } from '../../../operations/config/programs.ts';
 import {

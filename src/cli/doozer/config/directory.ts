@@ -1,6 +1,6 @@
 // `doozer config` on a directory, whose settings are files of text.
 import { ClusterError, decodeText, limits, truncateForMessage, utf8 } from '../../../base/index.ts';
-import type { WalkedFile } from '../../../client/index.ts';
+import type { Objection, WalkedFile } from '../../../client/index.ts';
 import {
   formatOfDocument,
   formatSettingName,
@@ -10,7 +10,6 @@ import {
   type SettingKey,
 } from '../../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../../core/paths/index.ts';
-import type { Objection } from '../../../operations/config/doubts.ts';
 import { type ImportChange, planImport, toStep } from '../../../operations/files/import.ts';
 import { directoryPrefix, rejectClusterPath } from '../../../operations/files/listing.ts';
 import { isAtomic } from '../../../operations/files/steps.ts';

@@ -1,12 +1,12 @@
 // Finds the setting that a name such as `db.port` or `hosts[0]` means in a document.
 import { limits, quoteForShell, suggestName, truncateForMessage } from '../../../base/index.ts';
+import type { Objection } from '../../../client/index.ts';
 import {
   formatSettingName,
   getKeyNote,
   isMapping,
   type SettingKey,
 } from '../../../core/documents/index.ts';
-import type { Objection } from '../../../operations/config/doubts.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 
 /** Consecutive `bare` parts may form one key with dots. An `index` without text is a new last item. */

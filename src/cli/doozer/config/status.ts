@@ -1,10 +1,6 @@
+import { hasRejection, suggestFollowedPath, toStatusQuery } from '../../../client/index.ts';
 import { ancestorPaths, compileGlob, type Path } from '../../../core/paths/index.ts';
-import {
-  hasRejection,
-  isUnanimous,
-  suggestFollowedPath,
-  toStatusQuery,
-} from '../../../operations/config/programs.ts';
+import { isUnanimous } from '../../../operations/config/programs.ts';
 import { directoryPrefix } from '../../../operations/files/listing.ts';
 import {
   type ConfigProgram,

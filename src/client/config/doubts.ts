@@ -1,9 +1,20 @@
 // The reasons not to write a change of a configuration, given the responses to its offer.
 
-import type { Client } from '../../client/index.ts';
 import type { Difference } from '../../core/documents/index.ts';
-import { type ConfigSurvey, describeUnread, findObjection } from '../../protocol/native/index.ts';
-import { hasRejection, suggestFollowedPath } from './programs.ts';
+import {
+  type ConfigSurvey,
+  describeUnread,
+  findObjection,
+  listUnreadFindings,
+} from '../../protocol/native/index.ts';
+import { hasRejection, type Surveyor, suggestFollowedPath } from './programs.ts';
+
+/** What is wrong with a document. */
+export type SettingIssue = {
+  /** The name of the setting, such as `db.port` or `hosts[0]`. It is empty for the document as a whole. */
+  readonly path: string;
+  readonly message: string;
+};
 
 /** A reason not to write, and the name of its doubt. */
 export type Objection = {
@@ -15,6 +26,8 @@ export type Objection = {
     | 'empty-list'
     | 'ambiguous-input';
   readonly reason: string;
+  /** The settings that the reason names. */
+  readonly issues?: readonly SettingIssue[];
 };
 
 type TypedChange = {
@@ -38,7 +51,7 @@ const toObjections = (doubt: Objection['doubt'], reason: string | null): Objecti
 
 /** Returns the signs that a change is mistyped. */
 export async function listMistakes(
-  client: Client,
+  client: Surveyor,
   { differences, doubts = [], isPathCertain, path }: TypedChange,
   { programs, unchecked }: ConfigSurvey,
 ): Promise<readonly Objection[]> {
@@ -56,6 +69,8 @@ export async function listMistakes(
   const added = differences
     .filter(({ previous }) => previous === null)
     .map(({ setting }) => ({ setting, isNew: false }));
-  const lines = describeUnread({ programs: misspelt, unchecked }, path, added);
-  return toObjections('new-name', lines.join('\n  '));
+  const survey = { programs: misspelt, unchecked };
+  const issues = listUnreadFindings(survey, path, added);
+  const lines = describeUnread(survey, path, added);
+  return toObjections('new-name', lines.join('\n  ')).map((one) => ({ ...one, issues }));
 }
