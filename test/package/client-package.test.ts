@@ -70,7 +70,7 @@ it('has the stores, whose types and methods suit the middleware', async () => {
   project.write(
     'fastify.ts',
     `${fastify}
-    const url = await app.get('/', () => '').listen({ host: '127.0.0.1' });
+    const url = await app.get('/', () => '').listen({ host: '127.0.0.1', port: 0 });
     ${request}`,
   );
   expect(await project.compile(['express.ts', 'fastify.ts'], 'nodenext', 'node')).toEqual(success);

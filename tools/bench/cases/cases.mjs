@@ -32,6 +32,7 @@ import { snapshotCase } from './snapshot.mjs';
 import { stalledCases } from './stalled.mjs';
 import { stallsCase } from './stalls.mjs';
 import { startupCases } from './startup.mjs';
+import { storeCases } from './stores.mjs';
 import { trafficCases } from './traffic.mjs';
 import { valueSizeCases } from './value-sizes.mjs';
 import { walkCases } from './walk.mjs';
@@ -71,6 +72,7 @@ export const cases = [
   ...largeCases,
   leasesCase,
   ...expiringCases,
+  ...storeCases,
   ...lockCases,
   ...shareCases,
   ...jobCases,
@@ -96,6 +98,7 @@ export const groups = {
   limits: limitCases.map(({ name }) => name),
   neighbours: neighbourCases.map(({ name }) => name),
   queues: queueCases.map(({ name }) => name),
+  stores: storeCases.map(({ name }) => name),
   'etcd-at-scale': [
     ...['etcd-tls-put-64', 'etcd-tls-get-64', 'etcd-history', 'etcd-pod-256', 'etcd-pod-512'],
     ...['kube-fill', 'kube-node', 'kube-cluster', 'kube-first-start'],

@@ -1,7 +1,7 @@
 // A closed-loop HTTP load generator (docs/guides/http.md) with peerload's arguments and output.
 // Each client has its own connection with one outstanding request. It uses raw sockets to keep its
 // own CPU usage low. With `post=1`, writes use POST instead of PUT. With `reconnect=1`, each
-// request has a new connection.
+// request has a new connection. With `cookies=1`, each connection returns the last cookie that it got.
 import { connect } from 'node:net';
 import { closedLoop, now, parseLoadArgs } from './closed-loop.mjs';
 
@@ -40,6 +40,7 @@ async function runOnNewConnections(address, loop) {
 function runOn(socket, address, nextRequest, loop) {
   let sentMs = 0;
   let answer = '';
+  let cookieLine = '';
   /** The body bytes still to come, or `null` until the headers are complete. */
   let missing = null;
   const send = () => {
@@ -47,7 +48,7 @@ function runOn(socket, address, nextRequest, loop) {
     // A reset frees the local port at once, so that the generator itself cannot run out of ports.
     if (next === null) return void (spec.reconnect === 1 ? socket.resetAndDestroy() : socket.end());
     const { key, put } = next;
-    const head = `${put ? writeMethod : 'GET'} /v1/tree${key} HTTP/1.1\r\nHost: ${address}\r\n`;
+    const head = `${put ? writeMethod : 'GET'} /v1/tree${key} HTTP/1.1\r\nHost: ${address}\r\n${cookieLine}`;
     sentMs = now();
     socket.write(put ? `${head}Content-Length: ${value.length}\r\n\r\n${value}` : `${head}\r\n`);
   };
@@ -61,6 +62,8 @@ function runOn(socket, address, nextRequest, loop) {
     if (missing > 0) return;
     missing = null;
     const [status] = answer.split('\r\n', 1);
+    const cookie = spec.cookies === 1 && /\r\nset-cookie: ([^;]+)/i.exec(answer)?.[1];
+    if (cookie) cookieLine = `Cookie: ${cookie}\r\n`;
     answer = '';
     if (status.startsWith('HTTP/1.1 20')) {
       loop.ok(sentMs);
