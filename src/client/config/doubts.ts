@@ -39,6 +39,7 @@ type TypedChange = {
   readonly isPathCertain: boolean;
 };
 
+/** Returns the rejection and the silence of the programs, as separate reasons. */
 export function listObjections(offered: ConfigSurvey): Objection[] {
   const programs = offered.programs.filter(({ verdict }) => verdict !== 'rejects');
   const rejection = hasRejection(offered) ? findObjection(offered) : null;

@@ -27,6 +27,7 @@ export const toStatusQuery = (
   waitMs,
 });
 
+/** Returns true if any program rejects the value. */
 export const hasRejection = ({ programs }: ConfigSurvey): boolean =>
   programs.some(({ verdict }) => verdict === 'rejects');
 

@@ -13,6 +13,7 @@ import {
 } from './session-body.ts';
 
 /** A request, session or error. Each middleware declares its own types for them. */
+// oxlint-disable-next-line typescript/no-explicit-any -- The package cannot import those types.
 type MiddlewareValue = any;
 type StoreCallback = (error: MiddlewareValue, result?: MiddlewareValue) => void;
 

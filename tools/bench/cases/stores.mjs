@@ -7,8 +7,7 @@ import { runLoad } from '../load.mjs';
 import { runForOutput, start } from '../processes.mjs';
 import { killOnFailure } from '../systems/cluster.mjs';
 import { startCluster } from '../systems/start.mjs';
-
-const warmSeconds = { first: 4, later: 1 };
+import { warmSeconds } from './traffic.mjs';
 
 export const storeCases = [
   storeCase('store-session', 'Express, with an unchanged session', 'session', 'get'),
