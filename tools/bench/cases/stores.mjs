@@ -1,11 +1,9 @@
 // Measures Express with `doozer/stores`, against `connect-redis` and `rate-limit-redis`.
-import { mkdtempSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { freeAddresses, poll } from '../../lib/rig.mjs';
+import { join } from 'node:path';
+import { freeAddresses } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { runLoad } from '../load.mjs';
-import { runForOutput, start } from '../processes.mjs';
-import { killOnFailure } from '../systems/cluster.mjs';
+import { startDefaultRedis } from '../systems/redis.mjs';
 import { startCluster } from '../systems/start.mjs';
 import { warmSeconds } from './traffic.mjs';
 
@@ -32,7 +30,11 @@ function storeCase(name, about, middleware, op) {
     const apps = [];
     try {
       const servers = [own(await startCluster(stage))];
-      if (system === 'redis') servers.push(own(await startDefaultRedis(stage)));
+      const plan = {
+        folder: join(stage.scratch, `${name}-defaults`),
+        program: stage.options.redis,
+      };
+      if (system === 'redis') servers.push(own(await startDefaultRedis(plan)));
       for (const server of servers) apps.push(own(await startApp(stage, middleware, server)));
     } catch (error) {
       await close();
@@ -63,18 +65,4 @@ async function measure({ options, tools }, { address, pids }, op, round) {
   const { bins, ...taken } = await runLoad(tools.http, spec, pids());
   if (taken.errors > 0) throw new Error(`${taken.errors} requests failed: ${taken.firstError}`);
   return taken;
-}
-
-async function startDefaultRedis({ options: { redis }, scratch }) {
-  const addresses = await freeAddresses(1);
-  const [host, port] = addresses[0].split(':');
-  const folder = mkdtempSync(join(scratch, 'redis-defaults-'));
-  const args = ['--bind', host, '--port', port, '--dir', folder];
-  const server = start(redis, args, { log: join(folder, 'redis.log') });
-  const ping = () =>
-    runForOutput(join(dirname(redis), 'redis-cli'), ['-h', host, '-p', port, 'ping']);
-  await killOnFailure([server], () =>
-    poll('Redis to start', async () => (await ping().catch(() => '')).includes('PONG')),
-  );
-  return { addresses, pids: () => [server.pid], end: () => server.end() };
 }
