@@ -209,7 +209,7 @@ describe('the package, installed into an empty project', () => {
 });
 
 test('the examples in docs/guides/embedding.md run in the project @slow', async () => {
-  expect(embedded).toHaveLength(3);
+  expect(embedded).toHaveLength(4);
   const programs = embedded.map(({ code, file }) => {
     const program = file.replace('.ts', '.mjs');
     project.write(program, javascriptOf(code));

@@ -1,9 +1,7 @@
 // Measures Express with `doozer/stores`, against `connect-redis` and `rate-limit-redis`.
-import { join } from 'node:path';
 import { freeAddresses } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { runLoad } from '../load.mjs';
-import { startDefaultRedis } from '../systems/redis.mjs';
 import { startCluster } from '../systems/start.mjs';
 import { warmSeconds } from './traffic.mjs';
 
@@ -13,42 +11,20 @@ export const storeCases = [
   storeCase('store-rate-limit', 'Express, with a rate limit', 'rate-limit', 'get'),
 ];
 
-/** Redis is measured with synced replicas and with its defaults. doozer's one rate stands beside both. */
 function storeCase(name, about, middleware, op) {
   const metrics = [
-    { key: 'syncedPerS', unit: '/s', target: { than: 'peer', least: 1 } },
-    { key: 'defaultsPerS', unit: '/s' },
+    { key: 'opsPerS', unit: '/s', target: { than: 'redis', least: 1 } },
     { key: 'p99Ms', unit: 'ms' },
   ];
   const open = async (stage) => {
-    const { system } = stage.contender;
-    const parts = [];
-    const own = (part) => parts[parts.push(part) - 1];
-    const close = async () => {
-      for (const part of parts.toReversed()) await part.end();
-    };
-    const apps = [];
-    try {
-      const servers = [own(await startCluster(stage))];
-      const plan = {
-        folder: join(stage.scratch, `${name}-defaults`),
-        program: stage.options.redis,
-      };
-      if (system === 'redis') servers.push(own(await startDefaultRedis(plan)));
-      for (const server of servers) apps.push(own(await startApp(stage, middleware, server)));
-    } catch (error) {
-      await close();
+    const server = await startCluster(stage);
+    const app = await startApp(stage, middleware, server).catch(async (error) => {
+      await server.end();
       throw error;
-    }
-    const round = async (n) => {
-      const taken = [];
-      for (const app of apps) taken.push(await measure(stage, app, op, n));
-      const [synced, defaults = synced] = taken;
-      return { ...synced, syncedPerS: synced.opsPerS, defaultsPerS: defaults.opsPerS };
-    };
-    return { round, close };
+    });
+    return { round: (n) => measure(stage, app, op, n), close: () => app.end().then(server.end) };
   };
-  return { name, about, metrics, open, systems: ['doozer', 'redis'] };
+  return { name, about, metrics, open, systems: ['doozer', 'redis', 'redis-defaults'] };
 }
 
 async function startApp({ contender }, middleware, server) {
