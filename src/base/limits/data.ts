@@ -148,6 +148,8 @@ export const dataLimits = {
   historyBusySeconds: 3600,
   /** While space is short, so is a file with this many versions, each within `historyBusySeconds` of the last. */
   historyBusyVersionsMin: 8,
+  /** The history remembers at least this many directories whose files come and go. It forgets the idlest. */
+  historyBusyDirectoriesMax: 16_384,
   /** The gaps of busy files take up to this fraction of the size limit. With more, the history starts after the oldest. */
   historyBusyGapsDivisor: 16,
   /** The average rate at which a node saves its events. A save that would exceed it is postponed. */

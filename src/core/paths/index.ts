@@ -1,6 +1,8 @@
 // Paths in the tree: validation, ordering, globs and the reserved paths under /ctl. Start at
 // `parsePath` and `compileGlob`. A `Path` is validated once on input and trusted afterwards. Globs
 // come from clients, so matching never backtracks and `Glob.matchCost` bounds its work.
+
+export { isDirectoryGap, mayMatchDirectoryGap, toDirectoryGap } from './directory-gaps.ts';
 export {
   createEtcdPathComparer,
   etcdDirectory,

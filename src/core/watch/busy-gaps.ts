@@ -8,7 +8,7 @@ export type SourcedEvent = {
   readonly source: WriteSource | undefined;
 };
 
-/** Writes to `path` are missing from revision `first` to `last`, and nowhere else. */
+/** Writes to `path` are missing from revision `first` to `last`, and nowhere else. See also `toDirectoryGap`. */
 export type BusyGap = { readonly path: Path; readonly first: number; readonly last: number };
 
 type GrowingGap = { readonly path: Path; first: number; last: number; markedId: string | null };
@@ -40,9 +40,12 @@ export class BusyGaps {
   /**
    * Adds a dropped event. If it belongs to a change with an id, returns the marker to retain instead: a
    * `nop` without values. A series of writes to one file by one change needs only one.
+   *
+   * @param directoryGap  is never given for a change with an id.
    */
-  addEvent({ event, source }: SourcedEvent): SourcedEvent | null {
-    const { path, revision } = event;
+  addEvent({ event, source }: SourcedEvent, directoryGap: Path | null): SourcedEvent | null {
+    const { revision } = event;
+    const path = directoryGap ?? event.path;
     this.add({ path, first: revision, last: revision });
     const gap = this.#touch(path);
     if (typeof source?.tag !== 'string' || source.tag === gap.markedId) return null;

@@ -1,6 +1,8 @@
 // Finds the versions of busy files, which the history drops before the only versions of other files.
 import { limits, Ring } from '../../base/index.ts';
+import { isInEtcd, type Path } from '../paths/index.ts';
 import { type Event, StoredEvent } from '../tree/index.ts';
+import { BusyDirectories } from './busy-directories.ts';
 import type { PastEvents } from './past-events.ts';
 
 /**
@@ -33,6 +35,9 @@ const fullShare = 13 / 32;
 /** The space for the rewrites of those lightest series. */
 const lightShare = 1 / 32;
 
+/** A directory that is refilled this often is in steady use. In a crowded history, once is enough. */
+const steadyRefillsMin = 3;
+
 /** The weights in a class differ by less than a factor of two. */
 const toWeightClass = (weight: number): number => 32 - Math.clz32(weight);
 
@@ -41,7 +46,7 @@ const toWeightClass = (weight: number): number => 32 - Math.clz32(weight);
  * event has a weight: its size, plus the weight of the previous one, which fades with time. That needs no
  * table of paths. A file is busy for the rest of a series that becomes heavy, or long while space is short.
  * Its events are then surplus once they are replaced, except for the first few. When space runs out, all
- * but the lightest series are surplus as a whole.
+ * but the lightest series are surplus as a whole. So are the short-lived files of a busy directory.
  */
 export class BusyVersions {
   readonly #events: PastEvents;
@@ -51,6 +56,9 @@ export class BusyVersions {
   readonly #marks: Ring<number>;
   /** For each event, the revision of the file's last earlier event that is not routine. */
   readonly #links: Ring<number>;
+  /** For each event that is surplus because its directory is busy, the path of that directory's gap. */
+  readonly #directoryGaps: Ring<Path>;
+  readonly #directories = new BusyDirectories();
   /** The entries with both surplus and needed events, by their last revision. */
   readonly #openEntries = new Map<number, OpenEntry>();
   /** The size of the events in the state `later`, by weight class. */
@@ -63,6 +71,7 @@ export class BusyVersions {
     this.#busyBytesMin = deps.bytesMax / limits.historyBusyDivisor;
     this.#marks = new Ring(events.oldestRevision);
     this.#links = new Ring(events.oldestRevision);
+    this.#directoryGaps = new Ring(events.oldestRevision);
   }
 
   /** Returns the revision of the file's last event that is not routine, or 0. `event` must not be pushed yet. */
@@ -77,6 +86,7 @@ export class BusyVersions {
   push(event: Event | null, bytes: number, previous: number): void {
     const revision = this.#marks.endIndex;
     this.#links.push(previous);
+    this.#directoryGaps.push(null);
     if (!(event instanceof StoredEvent) || this.#events.isRoutineAt(revision)) {
       this.#marks.push(0);
       // An entry that is already open has counted this event as needed.
@@ -87,8 +97,9 @@ export class BusyVersions {
     const earlier = this.#weightAt(previous);
     const weight = Math.min(weightMax, bytes + Math.floor(earlier * getRemainingShare(event)));
     this.#marks.push(weight * stateCount + (weight > bytes ? states.later : states.first));
+    if (weight > bytes) this.#countLater(revision, 1);
+    if (this.#markInBusyDirectory(event, bytes, previous)) return;
     if (weight > bytes) {
-      this.#countLater(revision, 1);
       this.#markReplaced(previous);
       if (this.#mustMakeRoom(previous, weight, bytes)) {
         this.#markSeries(previous);
@@ -105,11 +116,48 @@ export class BusyVersions {
     return this.#stateAt(revision) === states.droppable;
   }
 
+  /** Returns the path of the gap that a droppable event leaves, if it is not the event's own. */
+  directoryGapAt(revision: number): Path | null {
+    return this.#directoryGaps.at(revision);
+  }
+
   shift(): void {
     if (this.#openEntries.size > 0) this.#openEntries.delete(this.#marks.firstIndex);
     this.#countLater(this.#marks.firstIndex, -1);
     this.#marks.shift();
     this.#links.shift();
+    this.#directoryGaps.shift();
+  }
+
+  /** Returns true if a program creates or deletes a file of a busy directory, whose events are then surplus. */
+  #markInBusyDirectory(event: StoredEvent, bytes: number, previous: number): boolean {
+    const { file, path, previousFile: old, revision, wallSeconds } = event;
+    // An operator cannot name a change through the etcd API.
+    if ((file === null) === (old === null) || this.#isNamedAt(revision) || isInEtcd(path))
+      return false;
+    if (old !== null && wallSeconds - old.wallSeconds >= limits.historyBusySeconds) return false;
+    const activity =
+      old === null
+        ? this.#directories.addCreation(event, previous === 0)
+        : this.#directories.addDeletion(event, bytes);
+    if (activity === null || activity.refillCount === 0) return false;
+    const { bytesMax, getNotableBytes } = this.#deps;
+    // A new file of a heavy directory does not wait for its deletion, because a backlog would fill the history.
+    const isHeavy = activity.refillCount >= steadyRefillsMin && activity.weight >= this.#busyBytesMin;
+    if (!isHeavy && (old === null || getNotableBytes() <= bytesMax * crowdedShare)) return false;
+    const first = Math.max(old?.created ?? revision, this.#marks.firstIndex);
+    for (let at = revision; at >= first && !this.#isNamedAt(at); at = this.#links.at(at) ?? 0) {
+      if (this.#isSurplusAt(at)) continue;
+      this.#directoryGaps.setAt(at, activity.gapPath);
+      this.#markSurplus(at);
+      // Without a weight it starts no series, so the file's later versions do not count as busy.
+      this.#marks.setAt(at, this.#stateAt(at));
+    }
+    return true;
+  }
+
+  #isNamedAt(revision: number): boolean {
+    return typeof this.#events.sourceAt(revision)?.tag === 'string';
   }
 
   /** Returns true if the series that has reached `weight` after the event at `previous` must give up everything. */

@@ -420,6 +420,11 @@ export class History {
     return this.#busyVersions?.isDroppableAt(revision) === true;
   }
 
+  /** Returns the path of that gap if it is the one of the event's directory. */
+  directoryGapAt(revision: number): Path | null {
+    return this.#busyVersions?.directoryGapAt(revision) ?? null;
+  }
+
   #isDroppableAt(revision: number): boolean {
     return this.isRoutineAt(revision) || this.isBusyAt(revision);
   }
@@ -594,7 +599,9 @@ export class History {
     const event = isKept ? events.at(revision) : null;
     if (event instanceof StoredEvent) {
       const source = events.sourceAt(revision);
-      const marker = isBusy ? this.#sparse.omit({ event, source }) : null;
+      const marker = isBusy
+        ? this.#sparse.omit({ event, source }, this.directoryGapAt(revision))
+        : null;
       if (!isBusy) this.#sparse.push(event, source, bytes);
       if (marker)
         this.#sparse.push(marker.event, marker.source, estimateRetainedEvent(marker.event));

@@ -13,7 +13,13 @@ import {
   toWriteSource,
   type WriteSource,
 } from '../../base/index.ts';
-import { etcdDirectory, etcdKeyToPath, type Glob, type Path } from '../paths/index.ts';
+import {
+  etcdDirectory,
+  etcdKeyToPath,
+  type Glob,
+  mayMatchDirectoryGap,
+  type Path,
+} from '../paths/index.ts';
 import {
   type Authorship,
   bodyLength,
@@ -132,7 +138,8 @@ function* scanMatchingGaps(
 ): Scan<BusyGap[]> {
   const matching: BusyGap[] = [];
   for (const gap of gaps) {
-    if (glob.matches(gap.path) && mayRead?.(gap.path) !== false) matching.push(gap);
+    const isMatch = glob.matches(gap.path) || mayMatchDirectoryGap(glob, gap.path);
+    if (isMatch && mayRead?.(gap.path) !== false) matching.push(gap);
     yield 1 + glob.matchCost(gap.path) * stepsPerMatchCost;
   }
   return matching;

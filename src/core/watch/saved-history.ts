@@ -211,7 +211,9 @@ function readSparseRange(
   for (let count = 0; count < blockRecordsMax && bytes < blockBytes; count++) {
     if (next === null || next.event.revision <= floor) break;
     const { revision } = next.event;
-    const record = history.isBusyAt(revision) ? gaps.addEvent(next) : next;
+    const record = history.isBusyAt(revision)
+      ? gaps.addEvent(next, history.directoryGapAt(revision))
+      : next;
     bytes += record === null ? 0 : estimateRetainedEvent(record.event);
     if (bytes > bytesMax) break;
     if (record !== null) records.push(record);

@@ -1,4 +1,5 @@
 import { assert, findFirst, must, Ring, type WriteSource } from '../../base/index.ts';
+import type { Path } from '../paths/index.ts';
 import type { StoredEvent } from '../tree/index.ts';
 import { type BusyGap, BusyGaps, type SourcedEvent } from './busy-gaps.ts';
 
@@ -74,8 +75,8 @@ export class SparseEvents {
   }
 
   /** Records that a version of a busy file is dropped. Returns the marker to push instead, if any. */
-  omit(dropped: SourcedEvent): SourcedEvent | null {
-    const marker = this.#busyGaps.addEvent(dropped);
+  omit(dropped: SourcedEvent, directoryGap: Path | null): SourcedEvent | null {
+    const marker = this.#busyGaps.addEvent(dropped, directoryGap);
     this.#limitBusyGaps(dropped.event.wallSeconds);
     return marker;
   }

@@ -1,8 +1,10 @@
 // Decides what the dropped versions of busy files mean for an undo.
 import { ClusterError } from '../../base/index.ts';
+import { isDirectoryGap, mayMatchDirectoryGap } from '../../core/paths/index.ts';
 import { formatPaths, type WriteRecord } from '../../core/undo/index.ts';
 import type { BusyGap, MissingWrite, RetainedHistory } from '../history/retained-history.ts';
 import type { UndoTarget } from './request.ts';
+import type { Selection } from './selection.ts';
 
 type Request = Pick<UndoTarget, 'change' | 'selection'>;
 
@@ -26,6 +28,9 @@ export class RangeCoverage {
   }
 }
 
+export const selectsGap = ({ matches, selectors }: Selection, { path }: BusyGap): boolean =>
+  matches(path) || selectors.some(({ glob }) => mayMatchDirectoryGap(glob, path));
+
 /** Returns the gaps that may hide a write to undo. For an id, `checkNoMissingWrite` rules that out. */
 export function listAffectedFiles(
   { busyGaps }: RetainedHistory,
@@ -34,7 +39,7 @@ export function listAffectedFiles(
 ): BusyGap[] {
   if (change?.kind === 'id') return [];
   return [...busyGaps.values()].filter(
-    (gap) => selection.matches(gap.path) && range?.mayLack(gap) !== false,
+    (gap) => selectsGap(selection, gap) && range?.mayLack(gap) !== false,
   );
 }
 
@@ -59,5 +64,7 @@ export const describeMissingWrite = ({ path, revision }: MissingWrite): string =
 
 export function describeBusyGaps(gaps: readonly BusyGap[]): string {
   const end = gaps.reduce((max, { last }) => Math.max(max, last), 0);
-  return `up to revision ${end}, the history omits versions of these busy files: ${formatPaths(gaps.map(({ path }) => path))}`;
+  const paths = gaps.map(({ path }) => path);
+  const note = paths.some(isDirectoryGap) ? ' ("..." stands for files that came and went)' : '';
+  return `up to revision ${end}, the history omits versions of these busy files: ${formatPaths(paths)}${note}`;
 }

@@ -1,6 +1,7 @@
 // Collects the files to undo from a series of writes. The first write to undo holds a file's old version.
 import type { ProgressReporter } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { toDirectoryGap } from '../../core/paths/index.ts';
 import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/index.ts';
 import { walkResuming } from '../files/listing.ts';
 import type { BusyGap } from '../history/retained-history.ts';
@@ -123,17 +124,20 @@ export class FileCollector {
         const isOmitted = revision > after && revision <= plan.gapsEndRevision && !lease;
         if (!isOmitted || !matches(path) || this.#fileByPath.has(path) || seen.has(path)) continue;
         seen.add(path);
-        plan.skip({ path, past: null, current: await plan.storeCurrent(file) }, 'historyGap');
+        const reason = this.#busyGapByPath.has(toDirectoryGap(path)) ? 'busyFile' : 'historyGap';
+        plan.skip({ path, past: null, current: await plan.storeCurrent(file) }, reason);
       }
     }
   }
 
   /** Returns true if the first write to undo may be in the gap of a busy file. */
   #lacksPast({ firstRevision, pastRevision, path }: ChangedFile, after: number): boolean {
-    const gap = this.#busyGapByPath.get(path);
-    if (gap === undefined) return false;
-    if (this.#matches !== null) return true;
-    return gap.first < firstRevision && (pastRevision === 0 || pastRevision > after);
+    const own = this.#busyGapByPath.get(path);
+    // The gap of a directory is reported by itself, and says nothing about the files that a change shows.
+    if (this.#matches !== null) return own !== undefined;
+    const gaps = [own, this.#busyGapByPath.get(toDirectoryGap(path))];
+    const hasEarlierGap = gaps.some((gap) => gap !== undefined && gap.first < firstRevision);
+    return hasEarlierGap && (pastRevision === 0 || pastRevision > after);
   }
 
   #skipBusy(file: PlannedChange): void {

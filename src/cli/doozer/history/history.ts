@@ -1,6 +1,7 @@
 import { expiryAuthorName, limits, type Revision } from '../../../base/index.ts';
 import type { Client, Event } from '../../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../../core/documents/index.ts';
+import { toDirectoryGap } from '../../../core/paths/index.ts';
 import { describeGaps } from '../../../core/undo/index.ts';
 import { isClusterPath } from '../../../operations/files/listing.ts';
 import { withLongestHistory } from '../../../operations/history/longest-history.ts';
@@ -153,7 +154,9 @@ async function listChanges(
     `doozer: the retained history starts at revision ${older.after + 1}, and is complete from revision ${range.from}${when}`,
   );
   printNotice(`doozer: ${describeGaps(range.from - 1)}`);
-  const gaps = older.busyGaps.filter((gap) => matchesPath(gap.path));
+  const gaps = older.busyGaps.filter(
+    (gap) => matchesPath(gap.path) || gap.path === toDirectoryGap(root),
+  );
   if (gaps.length > 0) printNotice(`doozer: ${describeBusyGaps(gaps)}`);
 }
 

@@ -14,7 +14,7 @@ import {
   type Span,
 } from '../../../core/undo/index.ts';
 import { readHistory } from '../../../operations/history/retained-history.ts';
-import { describeBusyGaps } from '../../../operations/undo/busy-files.ts';
+import { describeBusyGaps, selectsGap } from '../../../operations/undo/busy-files.ts';
 import type { Selection } from '../../../operations/undo/selection.ts';
 import { writtenByField } from '../../../protocol/native/index.ts';
 import { jsonLine } from '../../kit/output/output.ts';
@@ -69,7 +69,9 @@ export async function listChanges(
       `doozer: warning: change ${formatChangeName(incomplete)} may have begun before the history`,
     );
   if (getCompleteAfter() > after) printNotice(`doozer: ${describeGaps(getCompleteAfter())}`);
-  const gaps = [...busyGaps.values()].filter(({ path }) => selection.isListed(path));
+  const gaps = [...busyGaps.values()].filter(
+    (gap) => selectsGap(selection, gap) && !selection.isProtected(gap.path),
+  );
   if (gaps.length > 0) printNotice(`doozer: ${describeBusyGaps(gaps)}`);
   const partialIds = new Set<string | null>(missingWrites.map(({ changeId }) => changeId));
   const partial = shown.filter(({ id }) => partialIds.has(id)).map(formatChangeName);
