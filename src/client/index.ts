@@ -97,6 +97,8 @@ export type {
   AddOptions,
   Calendar,
   CheckpointConverter,
+  FailedJob,
+  FailedJobsResult,
   Job,
   JobResult,
   JobState,
@@ -107,6 +109,7 @@ export type {
   OnceOptions,
   Queue,
   QueueJob,
+  QueueStatus,
   Rest,
   Run,
   ScheduledRun,
@@ -118,7 +121,7 @@ export type {
   TimedJob,
   WorkOptions,
 } from './jobs/index.ts';
-export { RetryLaterError, UnrecoverableError } from './jobs/index.ts';
+export { createJobSource, RetryLaterError, UnrecoverableError } from './jobs/index.ts';
 export type {
   CampaignOptions,
   GrantOptions,

@@ -9,11 +9,21 @@ export function createJobDeps(
   lockClient: QueueClient,
 ): JobDeps {
   const { calendar, diagnostics, holders, processLeases, processName } = components;
-  const { campaign, delete: remove, deleteTree, lock, revision, set, stat } = namespace;
+  const { campaign, delete: remove, deleteTree, list, lock, revision, set, stat } = namespace;
   return {
     ...components.requests.deps,
     calendar,
-    client: { ...lockClient, campaign, delete: remove, deleteTree, lock, revision, set, stat },
+    client: {
+      ...lockClient,
+      campaign,
+      delete: remove,
+      deleteTree,
+      list,
+      lock,
+      revision,
+      set,
+      stat,
+    },
     diagnostics,
     drainSignal: components.drainController.signal,
     holders,

@@ -56,7 +56,7 @@ function renderAuthor(by: HistoryEntry['by']) {
 const renderGapNotice = (revision: number) => (
   <li key="gaps" class="gaps dim">
     Up to revision {formatNumber(revision)}, the history omits counters, files with a lease, the
-    writes of programs to files with a TTL, and most versions of busy files.
+    writes of programs to files with a TTL, the work of queues, and most versions of busy files.
   </li>
 );
 

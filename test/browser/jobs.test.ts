@@ -2,6 +2,7 @@
 // The Jobs page of the web view, in a real browser.
 import { beforeAll, describe, expect, test } from 'vitest';
 import { storeJobStates } from '../support/job-states.ts';
+import { openQueueFiles } from '../support/queue-files.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 import { expectAccessible, secrets, TestConsole } from './support/console.ts';
 import { expectToFit, row } from './support/reports.ts';
@@ -56,5 +57,26 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.click('dialog .confirm');
     await page.waitForSelector(jobRow('no-process'), { state: 'detached' });
     expect(await site.client.job('/jobs/no-process').status()).toBeNull();
+  });
+
+  test("shows a queue's failed jobs, and retries and discards them", async () => {
+    const queue = openQueueFiles(site.client, '/hooks');
+    for (const group of ['a', 'b', 'c'])
+      await queue.add({ data: 1, attempts: 3, error: '<i>no</i>' }, `failed/${group}~`);
+    const page = await site.open('/$jobs');
+    await page.waitForSelector(`${row('/hooks queue')}:has-text("0 running, 3 failed")`);
+    await page.getByRole('link', { name: '/hooks' }).click();
+    await page.waitForSelector('.rows td:has-text("<i>no</i>")');
+    await page.reload();
+    await page.getByRole('button', { name: /^Retry job \d+:b/ }).click();
+    await page.click('dialog .confirm');
+    await page.waitForSelector('.summary:has-text("1 waiting, 0 delayed, 0 running, 2 failed")');
+    await expectAccessible(page);
+    await expectToFit(page);
+    await page.screenshot({ path: '/tmp/around-queue.png' });
+    await page.getByRole('button', { name: 'Discard all failed jobs' }).click();
+    await page.click('dialog .confirm');
+    await page.waitForSelector('text=This queue has no failed jobs');
+    expect(await queue.list('ready')).toEqual([expect.stringContaining('/b~')]);
   });
 });

@@ -168,6 +168,31 @@ groups:
           {
             summary: "A shared job in cluster {{ $labels.cluster }} has had no worker for five minutes. Next: doozer jobs",
           }
+      # The wait outlasts a deployment that stops all workers beside a backlog.
+      - alert: DoozerQueueWithoutWorker
+        expr: |
+          max by (job, cluster, kind, state) (
+            doozer_jobs{job="doozer",kind="queue",state="no process"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+              and on (job, instance) doozer_ready == 1
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "A queue in cluster {{ $labels.cluster }} has due jobs, and has had no worker for five minutes. Next: doozer jobs",
+          }
+      - alert: DoozerQueueBehind
+        expr: |
+          max by (job, cluster, kind, state) (
+            doozer_jobs{job="doozer",kind="queue",state="behind"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+              and on (job, instance) doozer_ready == 1
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "A queue in cluster {{ $labels.cluster }} falls behind: a job has waited for over 15 minutes. Next: doozer jobs",
+          }
       # These two need the job to scrape the etcd port, which also serves all other metrics.
       - alert: DoozerEtcdCallsFail
         expr: |

@@ -63,14 +63,30 @@ export const listQuotas = (tree: NaiveTree, revision: number): NaiveQuota[] =>
 function isReserved(tree: NaiveTree, path: string, { body, lease }: NaiveFile): boolean {
   if (tree.behaviourVersion < 10 || body.length > 32 * 1024 || path.startsWith('/etcd/'))
     return false;
+  if (/\/\.queue\/(marker|claims\/[^/]+)$/.test(path)) return true;
   const { jobPrefix = '', kind } = locateJobRecord(path) ?? {};
   const isRecord =
     kind === 'checkpoint' ? tree.fileAt(`${jobPrefix}.layout`) !== null : kind !== undefined;
   return isRecord || (lease > 0 && lease < expiryBase && /^\/lock\/|\/\d{16}$/.test(path));
 }
 
+/** The workloads move jobs only as a queue does, so the model only counts and measures them. */
+function movesJobs(tree: NaiveTree): boolean {
+  let [written, deleted, bytes] = [0, 0, 0];
+  for (const { path, revision } of tree.lastCommandEvents) {
+    if (!path.includes('/.queue/')) return false;
+    if (!/\/\.queue\/(ready|delayed|held|failed)\//.test(path)) continue;
+    const [file, previous] = [tree.fileAt(path, revision), tree.fileAt(path, revision - 1)];
+    if (file !== null) [written, bytes] = [written + 1, bytes + path.length + file.body.length];
+    if (previous !== null)
+      [deleted, bytes] = [deleted + 1, bytes - path.length - previous.body.length];
+  }
+  return tree.behaviourVersion >= 10 && written > 0 && written <= deleted && bytes <= 256 * written;
+}
+
 /** Returns true if a quota must refuse the last command. */
 export function exceedsQuota(tree: NaiveTree): boolean {
+  if (movesJobs(tree)) return false;
   const revisionBefore = tree.revision - tree.lastCommandEvents.length;
   return listQuotas(tree, tree.revision).some((quota) => {
     const before = measureAt(tree, quota, revisionBefore);

@@ -42,6 +42,7 @@ function checkFiles({
   expiringFileCount,
   files,
   filesDigest,
+  queues,
   reserved,
   revision,
   leases,
@@ -50,6 +51,7 @@ function checkFiles({
   let expiringFiles = 0;
   const sum = new DigestSum(zeroDigest);
   let leasedFiles = 0;
+  let unmatchedQueues = queues;
   for (const [path, file] of files.entries()) {
     assert(file.created >= 1, 'T1: the created revision of a file must be at least 1');
     assert(file.created <= file.changed, 'T1: a file cannot change before it is created');
@@ -61,6 +63,7 @@ function checkFiles({
       assert(lease.files.has(path), 'T4: a lease must list each of its files');
     }
     sum.addFile(path, file);
+    unmatchedQueues = unmatchedQueues.withFile(path, bodyLength(file), -1);
     unmatched = countReserved(
       unmatched,
       { path, valueBytes: bodyLength(file), lease: file.lease },
@@ -73,8 +76,8 @@ function checkFiles({
   );
   assert(expiringFiles === expiringFileCount, 'expiringFileCount must match the files');
   assert(
-    Object.values(unmatched).every((total) => total === 0),
-    'the reserved totals must match the files',
+    [unmatched, unmatchedQueues.all].flatMap(Object.values).every((total) => total === 0),
+    'the reserved totals and those of the queues must match the files',
   );
   let listedFiles = 0;
   for (const [, lease] of leases.entries()) listedFiles += lease.files.size;

@@ -205,6 +205,19 @@ export const dataLimits = {
   jobErrorLengthMax: 500,
   /** How long a schedule may be late, or without a process, before it needs attention. A deployment takes less. */
   jobAbsenceMs: 300_000,
+  /** A queue needs attention once a job has been due for this long, although it has workers. */
+  queueBehindMs: 900_000,
+  /** The search for a queue's oldest job takes up to one listing for each group. It omits the groups beyond these. */
+  queueClientListingsMax: 500,
+  queueNodeListingsMax: 20_000,
+  /** With this many groups that await a retry, the search is skipped. */
+  queueHeldGroupsReadMax: 50_000,
+  /** The failed jobs of a queue that the web view lists. It can still retry and remove all. */
+  queueFailedShownMax: 1000,
+  /** The share of the cluster's quota that the jobs of all queues may take. Further ones are refused. */
+  queueQuotaPercent: 50,
+  /** A queue with less than this share still accepts jobs then, so that one backlog does not stop all queues. */
+  queueSmallPercent: 1,
   /** The jobs that have metrics of their own in a scrape. Those that need attention come first, and the totals count all. */
   jobMetricsMax: 1000,
   /** The schedules of a client that watch for manual runs. Further ones check once a minute, which leaves watches for the program. */

@@ -2,8 +2,10 @@
 // which calls a function and stops it. `lead`, `once`, `schedule` and `share` only decide what to run.
 // queue/queue.ts introduces the durable queue.
 // No run is recorded as done if its function could have seen a request to stop.
-export type { JobResult, JobState, JobStatus } from '../../core/jobs/index.ts';
+export type { JobResult, JobState, JobStatus, QueueStatus } from '../../core/jobs/index.ts';
+export type { FailedJob, FailedJobsResult } from './control/failed-jobs.ts';
 export { type Job, openJob } from './control/job.ts';
+export { createJobSource } from './control/source.ts';
 export { type LeaderTask, type LeadOptions, lead } from './lead.ts';
 export { once } from './once.ts';
 export { RetryLaterError, UnrecoverableError } from './queue/errors.ts';

@@ -1,6 +1,6 @@
 import type { Prng } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { EventOptions, ReadOptions } from '../common/index.ts';
+import type { EventOptions, ListOptions, ReadOptions } from '../common/index.ts';
 import type { FileStat, LeaseOptions } from '../data/index.ts';
 import type {
   CampaignOptions,
@@ -56,6 +56,7 @@ export type JobClient = QueueClient & {
   campaign(path: string, value: Uint8Array, options: CampaignOptions): Promise<Leadership>;
   delete(path: string, options: Fenced): Promise<number>;
   deleteTree(path: string, options: Fenced): Promise<number>;
+  list(path: string, options: ListOptions): AsyncIterable<string>;
   lock(path: string, options: LockOptions): Promise<Lock>;
   revision(options: EventOptions): Promise<number>;
   set(

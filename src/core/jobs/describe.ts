@@ -12,6 +12,7 @@ import {
 } from '../locks/index.ts';
 import { maskSecretsInReason } from '../secrets/index.ts';
 import { advise } from './advice.ts';
+import type { QueueReport } from './queue-report.ts';
 import type { SharedJobReport } from './shared-job.ts';
 import type { JobFile, JobResult, JobState, JobStatus } from './types.ts';
 
@@ -36,6 +37,7 @@ function toStatus({ kind, path, state, ...facts }: Facts): JobStatus {
     lastSuccess: null,
     lastFailure: null,
     givenUp: null,
+    queue: null,
     ...facts,
   };
 }
@@ -73,6 +75,21 @@ export function describeShare({ path, shards, workers }: SharedJobReport): JobSt
     processes: workers.map(({ name }) => name),
     attempts: shards.reduce((max, { failures }) => Math.max(max, failures), 0),
   });
+}
+
+export function describeQueue(path: string, report: QueueReport, nowMs: number): JobStatus {
+  const { processes, ...queue } = report;
+  return toStatus({ kind: 'queue', path, state: findQueueState(report, nowMs), processes, queue });
+}
+
+/** A queue needs no worker until a job is due, so a delayed job and a deployment leave it `waiting`. */
+function findQueueState(report: QueueReport, nowMs: number): JobState {
+  const { failed, oldestDueMs, processes, running } = report;
+  const waitedMs = nowMs - (oldestDueMs ?? nowMs);
+  if (processes.length === 0 && waitedMs > limits.jobAbsenceMs) return 'no process';
+  if (waitedMs > limits.queueBehindMs) return 'behind';
+  if (failed > 0) return 'failing';
+  return running > 0 ? 'running' : 'waiting';
 }
 
 export type ScheduleFiles = {

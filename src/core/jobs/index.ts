@@ -23,6 +23,7 @@ export {
   toSuspectName,
   toWorkerId,
 } from './queue-layout.ts';
+export { countQueuedJobs } from './queue-report.ts';
 export { type FoundJob, type JobQuery, readJobs } from './read-jobs.ts';
 export type { ShardReport, SharedJobReport, WorkerReport } from './shared-job.ts';
 export {
@@ -31,5 +32,6 @@ export {
   type JobSource,
   type JobState,
   type JobStatus,
+  type QueueStatus,
   statesByKind,
 } from './types.ts';

@@ -9,14 +9,15 @@ import {
   shareDirectoryName,
   workersDirectoryName,
 } from '../locks/index.ts';
-import { comparePaths, type Path } from '../paths/index.ts';
-import { describeOnce, describeSchedule, describeShare } from './describe.ts';
+import { comparePaths, type Path, toQueuePath } from '../paths/index.ts';
+import { describeOnce, describeQueue, describeSchedule, describeShare } from './describe.ts';
+import { readQueue } from './queue-report.ts';
 import { readSharedJob, type SharedJobReport } from './shared-job.ts';
 import type { JobFile, JobSource, JobStatus } from './types.ts';
 
 export type FoundJob = {
   readonly status: JobStatus;
-  /** The record of a schedule or of `once`. */
+  /** The record of a schedule or of `once`, or the marker of a queue. */
   readonly record: JobFile | null;
   readonly share: SharedJobReport | null;
 };
@@ -35,6 +36,7 @@ export type JobQuery = {
 
 /** A shared job of 0.11.0 may have no layout. */
 const planName = `${shareDirectoryName}/${workersDirectoryName}/plan`;
+const markerName = toQueuePath('/', 'marker').slice(1);
 const concurrentReadsMax = 16;
 
 const toPrefix = (directory: string): string => (directory === '/' ? '/' : `${directory}/`);
@@ -48,7 +50,7 @@ export async function readJobs(source: JobSource, query: JobQuery): Promise<Foun
   const reads: (() => Promise<FoundJob | null>)[] = [];
 
   const visitRecords = (name: string, visit: (job: string, file: JobFile) => void) =>
-    source(`${prefix}${isExact ? '' : '**'}${name}`, (file) => {
+    source.walk(`${prefix}${isExact ? '' : '**'}${name}`, (file) => {
       if (file.path.endsWith(`/${name}`)) visit(file.path.slice(0, -name.length - 1) || '/', file);
     });
 
@@ -73,6 +75,13 @@ export async function readJobs(source: JobSource, query: JobQuery): Promise<Foun
     });
   }
 
+  function addQueue(path: string, marker: JobFile): void {
+    reads.push(async () => {
+      const status = describeQueue(path, await readQueue(source, path, nowMs), nowMs);
+      return { status, record: marker, share: null };
+    });
+  }
+
   function addProcess(file: JobFile): void {
     const at = file.path.lastIndexOf(`/${processesDirectoryName}/`);
     if (at === -1 || file.lease === 0) return;
@@ -87,7 +96,8 @@ export async function readJobs(source: JobSource, query: JobQuery): Promise<Foun
     visitRecords(onceFileName, addOnce),
     visitRecords(layoutFileName, (path) => shared.add(path)),
     visitRecords(planName, (path) => shared.add(path)),
-    source(
+    visitRecords(markerName, addQueue),
+    source.walk(
       `${prefix}${isExact ? `${processesDirectoryName}/*` : '**'}${processSuffix}`,
       addProcess,
     ),
@@ -112,7 +122,7 @@ export async function readJobs(source: JobSource, query: JobQuery): Promise<Foun
 async function readHolder(source: JobSource, path: string): Promise<JobFile | null> {
   const prefix = toPrefix(path);
   const entries: JobFile[] = [];
-  await source(`${prefix}0*`, (file) => {
+  await source.walk(`${prefix}0*`, (file) => {
     if (/^\d{16}$/.test(file.path.slice(prefix.length))) entries.push(file);
   });
   return entries[0] ?? null;

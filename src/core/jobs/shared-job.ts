@@ -60,7 +60,7 @@ export async function readSharedJob(
 ): Promise<SharedJobReport | null> {
   const root = path === '/' ? '' : path;
   const visitFiles = (glob: string, visit: (file: JobFile) => void) =>
-    source(glob, visit).catch((error: unknown) => {
+    source.walk(glob, visit).catch((error: unknown) => {
       if (getErrorCode(error) !== 'ERR_ACCESS_DENIED') throw error;
     });
   const walk = async (glob: string): Promise<JobFile[]> => {

@@ -6,6 +6,7 @@ export type JobState =
   | 'failing'
   | 'stuck'
   | 'overdue'
+  | 'behind'
   | 'interrupted'
   | 'no process'
   | 'damaged';
@@ -15,6 +16,7 @@ export const statesByKind: Readonly<Record<JobStatus['kind'], readonly JobState[
   schedule: ['waiting', 'running', 'failing', 'stuck', 'overdue', 'no process', 'damaged'],
   once: ['running', 'failing', 'interrupted', 'damaged'],
   share: ['running', 'failing', 'no process'],
+  queue: ['waiting', 'running', 'failing', 'behind', 'no process'],
 };
 
 /** How a run ended. All times are Unix times in milliseconds. */
@@ -28,10 +30,22 @@ export type JobResult = {
   readonly error: string | null;
 };
 
+/** The numbers of a queue's jobs. */
+export type QueueStatus = {
+  /** Those that are due, and have not started. */
+  readonly waiting: number;
+  /** Those that await their delay or a retry. Only a worker makes them waiting. */
+  readonly delayed: number;
+  readonly running: number;
+  readonly failed: number;
+  /** The Unix time in milliseconds since which the oldest job could have started, or `null` if none could. */
+  readonly oldestDueMs: number | null;
+};
+
 /** The result of `Job.status`. All times are Unix times in milliseconds. */
 export type JobStatus = {
   readonly path: string;
-  readonly kind: 'schedule' | 'once' | 'share';
+  readonly kind: 'schedule' | 'once' | 'share' | 'queue';
   readonly state: JobState;
   /** False in the states `waiting`, `running` and `done`. */
   readonly needsAttention: boolean;
@@ -53,6 +67,8 @@ export type JobStatus = {
   readonly lastFailure: JobResult | null;
   /** The latest time of a schedule that started and never succeeded. */
   readonly givenUp: JobResult | null;
+  /** `null` for the other kinds. The workers of a queue are its `processes`. */
+  readonly queue: QueueStatus | null;
 };
 
 export type JobFile = {
@@ -64,5 +80,15 @@ export type JobFile = {
   text(): string;
 };
 
-/** Calls `visit` with each readable file that matches an absolute glob, in the order of their paths. */
-export type JobSource = (glob: string, visit: (file: JobFile) => void) => Promise<unknown>;
+export type JobSource = {
+  /** Calls `visit` with each readable file that matches an absolute glob, in the order of their paths. */
+  readonly walk: (glob: string, visit: (file: JobFile) => void) => Promise<unknown>;
+  /** Returns the number of a directory's names, or the time of a file. */
+  readonly stat: (
+    path: string,
+  ) => Promise<{ readonly count?: number; readonly writtenMs?: number | undefined } | null>;
+  /** Returns the names that follow `after`. A missing directory has none. */
+  readonly list: (directory: string, after: string | undefined, limit: number) => Promise<string[]>;
+  /** How many listings one queue may cost. */
+  readonly listingsMax: number;
+};

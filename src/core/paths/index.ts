@@ -39,7 +39,13 @@ export {
   rootPath,
 } from './path.ts';
 export { PathFilter } from './path-filter.ts';
-export { locateQueueFile, type QueueFilePlacement, type QueuePart, toQueuePath } from './queue.ts';
+export {
+  holdsJobs,
+  locateQueueFile,
+  type QueueFilePlacement,
+  type QueuePart,
+  toQueuePath,
+} from './queue.ts';
 export {
   accessDirectory,
   awaitsSeedsName,

@@ -18,6 +18,9 @@ const queueParts = [
 /** `marker` is a file, and the others are directories. */
 export type QueuePart = (typeof queueParts)[number];
 
+export const holdsJobs = (part: QueuePart | undefined): boolean =>
+  part === 'ready' || part === 'delayed' || part === 'held' || part === 'failed';
+
 export type QueueFilePlacement = {
   /** The path that a program passes to `queue`. */
   readonly queue: string;

@@ -286,6 +286,7 @@ function finish(
     leaseBytes: draft.leaseBytes,
     expiringFileCount: draft.expiringFileCount,
     reserved: draft.reserved,
+    queues: draft.queues,
     quotas: draft.quotas,
     etcd: draft.getCompactedEtcd(),
   };

@@ -41,6 +41,7 @@ import {
 } from './lease.ts';
 import type { LeaseCounts } from './lease-counts.ts';
 import type { DirectoryQuotas } from './quotas/directory-quotas.ts';
+import type { QueueTotals } from './quotas/queues.ts';
 import { countReserved, type ReservedTotals } from './quotas/reserve.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
@@ -76,6 +77,7 @@ export class Draft {
   leaseCounts: LeaseCounts;
   expiringFileCount: number;
   reserved: ReservedTotals;
+  queues: QueueTotals;
   /** The time of the command that is being applied. */
   clusterTime: ClusterTime;
   uncountedMs: number;
@@ -118,6 +120,7 @@ export class Draft {
     this.leaseCounts = state.leaseCounts;
     this.expiringFileCount = state.expiringFileCount;
     this.reserved = state.reserved;
+    this.queues = state.queues;
     this.clusterTime = state.clusterTime;
     this.uncountedMs = state.uncountedMs;
     this.quotas = state.quotas;
@@ -474,6 +477,7 @@ export class Draft {
       { path, valueBytes: bodyLength(file), lease: file.lease },
       sign,
     );
+    this.queues = this.queues.withFile(path, bodyLength(file), sign);
     if (this.quotas.size > 0) this.quotas = this.quotas.withFile(path, bodyLength(file), sign);
   }
 }

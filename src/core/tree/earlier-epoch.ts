@@ -55,6 +55,7 @@ export function keysInNextEpoch(
     directories,
     expiringFileCount: draft.expiringFileCount,
     reserved: draft.reserved,
+    queues: draft.queues,
     fileBytes,
     files,
     filesDigest,

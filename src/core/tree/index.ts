@@ -124,6 +124,7 @@ export {
   quotaFileUsage,
 } from './quotas/directory-quotas.ts';
 export { checkQuotaDirectory, formatQuotaLimits, toQuotaFile } from './quotas/files.ts';
+export { type FileChange, findMovedQueue, type QueueUsage } from './quotas/queues.ts';
 export { type FileShape, isInReserve, isMove, reserveRules } from './quotas/reserve.ts';
 export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {

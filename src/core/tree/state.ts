@@ -17,6 +17,7 @@ import type { EtcdState } from './etcd/state.ts';
 import { estimateLeaseRetainedBytes, type Lease } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
 import { DirectoryQuotas } from './quotas/directory-quotas.ts';
+import { QueueTotals } from './quotas/queues.ts';
 import { noReservedTotals, type ReservedTotals } from './quotas/reserve.ts';
 import { zeroDigest } from './snapshot/digest.ts';
 import { Directories } from './storage/directories.ts';
@@ -72,6 +73,7 @@ export type TreeState = {
   /** The number of files whose `lease` is an expiry. */
   readonly expiringFileCount: number;
   readonly reserved: ReservedTotals;
+  readonly queues: QueueTotals;
   /** The sums of `fileUsage` and `leaseUsage`. */
   readonly fileBytes: number;
   readonly leaseBytes: number;
@@ -161,6 +163,7 @@ export function emptyTree(): TreeState {
     leaseCounts: new LeaseCounts(),
     expiringFileCount: 0,
     reserved: noReservedTotals,
+    queues: new QueueTotals(),
     fileBytes: 0,
     largeValueBytes: 0,
     leaseBytes: 0,

@@ -38,6 +38,7 @@ export {
   UndoPlan,
   type Version,
 } from './plan.ts';
+export { isInUnnamedQueue, isNamedWrite, isOmittedQueueWrite } from './queue-writes.ts';
 export {
   isOperatorWrite,
   isOperatorWriteOfExpiringFile,

@@ -9,7 +9,7 @@ export const formatPaths = (paths: readonly string[]): string =>
   (paths.length > shownPathsMax ? ` and ${paths.length - shownPathsMax} more` : '');
 
 export const describeGaps = (endRevision: number): string =>
-  `up to revision ${endRevision}, the history omits counters and files with a lease`;
+  `up to revision ${endRevision}, the history omits counters and files with a lease, and the work of queues`;
 
 /** Returns sentences without a capital letter or a full stop. */
 export function listPlanWarnings(plan: UndoPlan<PlannedFile<unknown>>): string[] {

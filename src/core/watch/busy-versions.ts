@@ -143,10 +143,15 @@ export class BusyVersions {
     if (activity === null || activity.refillCount === 0) return false;
     const { bytesMax, getNotableBytes } = this.#deps;
     // A new file of a heavy directory does not wait for its deletion, because a backlog would fill the history.
-    const isHeavy = activity.refillCount >= steadyRefillsMin && activity.weight >= this.#busyBytesMin;
+    const isHeavy =
+      activity.refillCount >= steadyRefillsMin && activity.weight >= this.#busyBytesMin;
     if (!isHeavy && (old === null || getNotableBytes() <= bytesMax * crowdedShare)) return false;
     const first = Math.max(old?.created ?? revision, this.#marks.firstIndex);
-    for (let at = revision; at >= first && !this.#isNamedAt(at); at = this.#links.at(at) ?? 0) {
+    for (
+      let at: number = revision;
+      at >= first && !this.#isNamedAt(at);
+      at = this.#links.at(at) ?? 0
+    ) {
       if (this.#isSurplusAt(at)) continue;
       this.#directoryGaps.setAt(at, activity.gapPath);
       this.#markSurplus(at);

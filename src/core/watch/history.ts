@@ -206,7 +206,10 @@ export class History {
     const isRoutine =
       this.#options.dropsRoutineFirst === true &&
       event !== null &&
-      (isCounter || isTransient(event, typeof source === 'object' ? source.purpose : undefined));
+      (isCounter ||
+        (typeof source === 'object'
+          ? isTransient(event, source.tag, source.purpose)
+          : isTransient(event, source)));
     const previous = this.#busyVersions?.findPrevious(event) ?? 0;
     this.#events.push(event, source, laterEventCount, isRoutine);
     const bytes = eventBytes + this.#events.sizeAt(revision);

@@ -9,6 +9,7 @@ import {
   countFiles,
   formatChangeName,
   isGuess,
+  isOmittedQueueWrite,
   isSupervisorRecord,
   type LoggedChange,
   mayPredate,
@@ -27,8 +28,11 @@ async function visitSelected(
   range: RevisionRange,
   visit: (record: WriteRecord) => boolean,
 ): Promise<number> {
-  const isSelected = ({ path: own }: WriteRecord): boolean =>
-    isAtOrBelow(own as Path, path) && !isClusterPath(own) && !isSupervisorRecord(own);
+  const isSelected = ({ path: own, source }: WriteRecord): boolean =>
+    !isOmittedQueueWrite({ path: own, source }, path) &&
+    isAtOrBelow(own as Path, path) &&
+    !isClusterPath(own) &&
+    !isSupervisorRecord(own);
   return (
     await visitWrites(
       client,

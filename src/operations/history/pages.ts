@@ -2,7 +2,7 @@
 import { limits, must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { isAtOrBelow, type Path } from '../../core/paths/index.ts';
-import { isOperatorWrite } from '../../core/undo/index.ts';
+import { isOmittedQueueWrite, isOperatorWrite } from '../../core/undo/index.ts';
 import type { PastChange } from '../../protocol/native/index.ts';
 import { ignoreErrors, OperationError } from '../errors.ts';
 import { isClusterPath } from '../files/listing.ts';
@@ -75,8 +75,9 @@ export async function readLatestChanges(
   count: number,
 ): Promise<HistoryPage> {
   // The members' heartbeats under /ctl would crowd out everything else in the root's history.
-  const isShown = ({ kind, path: own, previous }: PastChange): boolean =>
+  const isShown = ({ kind, path: own, previous, source }: PastChange): boolean =>
     (kind === 'set' || previous !== null) &&
+    !isOmittedQueueWrite({ path: own, source }, path) &&
     isAtOrBelow(own as Path, path) &&
     (isClusterPath(path) || !isClusterPath(own));
   const { min = 1, max = Number.POSITIVE_INFINITY } = range;

@@ -42,13 +42,11 @@ export async function findLocks(
         .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
     );
   const sharedPaths = shared.map(({ first }) => first.lock);
-  return {
-    entries,
-    jobs:
-      (await findJobs(client, { selection, nowMs, sharedPaths, includesDone: true }).catch(
-        ignoreErrors('ERR_ACCESS_DENIED'),
-      )) ?? [],
-  };
+  const jobs = await findJobs(client, { selection, nowMs, sharedPaths, includesDone: true }).catch(
+    ignoreErrors('ERR_ACCESS_DENIED'),
+  );
+  // The workers of a queue are among the entries.
+  return { entries, jobs: jobs?.filter(({ status }) => status.kind !== 'queue') ?? [] };
 }
 
 /** Returns the whole queues of those locks, and the paths of their entries that `selection` covers. */

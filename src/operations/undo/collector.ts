@@ -8,7 +8,7 @@ import type { BusyGap } from '../history/retained-history.ts';
 import { JobRecords } from './job-records.ts';
 import { OperatorWrites } from './operator-writes.ts';
 import { checkFileCount, type FilePlan, type PastFile, type PlannedChange } from './plan.ts';
-import type { Selection } from './selection.ts';
+import { isClaim, type Selection } from './selection.ts';
 
 const concurrentReadsMax = 32;
 
@@ -47,6 +47,7 @@ export class FileCollector {
   /** Takes the writes to the selected files, oldest first and up to the present. */
   async add(record: WriteRecord, readPrevious: () => Promise<Uint8Array>): Promise<void> {
     const { isLeased, path, previous } = record;
+    if (this.#selection.omits(record)) return;
     const known = this.#fileByPath.get(path)?.file;
     if (known === undefined && this.#matches?.(record) === false) return;
     await this.#jobRecords.follow(record, readPrevious);
@@ -75,17 +76,27 @@ export class FileCollector {
   /** Compares the collected files with the cluster, and adds them to the plan. They follow the revision `after`. */
   async finish(client: Client, after: number): Promise<void> {
     const plan = this.#plan;
+    const { protectsQueueFile } = this.#selection;
     const hasGaps = plan.gapsEndRevision > 0;
     const files = [...this.#fileByPath.values()];
     for (let at = 0; at < files.length; at += concurrentReadsMax) {
       const batch = files.slice(at, at + concurrentReadsMax);
       const found = await Promise.all(
-        batch.map(async ({ file }) =>
-          file.latestRevision === 0 && !hasGaps ? null : client.get(file.path),
+        batch.map(async ({ file: { latestRevision, path } }) =>
+          latestRevision === 0 && !hasGaps && !protectsQueueFile(path) ? null : client.get(path),
         ),
       );
       for (const [i, { file, isNew, past }] of batch.entries()) {
         const current = await plan.storeCurrent(found[i] ?? null);
+        if (protectsQueueFile(file.path)) {
+          // Otherwise the queue has gone on with the file, as when it has run a job that was restored.
+          if (file.latestRevision === (current?.revision ?? 0))
+            plan.add(
+              { path: file.path, past, current },
+              this.#matches !== null && file.isChangedLater(current),
+            );
+          continue;
+        }
         const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
         const planned = await this.#operatorWrites.mark(
           client,
@@ -123,6 +134,7 @@ export class FileCollector {
         const { lease, path, revision } = file;
         const isOmitted = revision > after && revision <= plan.gapsEndRevision && !lease;
         if (!isOmitted || !matches(path) || this.#fileByPath.has(path) || seen.has(path)) continue;
+        if (protectsQueueFile(path) || isClaim(path)) continue;
         seen.add(path);
         const reason = this.#busyGapByPath.has(toDirectoryGap(path)) ? 'busyFile' : 'historyGap';
         plan.skip({ path, past: null, current: await plan.storeCurrent(file) }, reason);

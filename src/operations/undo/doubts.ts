@@ -72,7 +72,7 @@ export async function findUnselectedWrites(
 /** Returns the number of deleted and of remaining files, if the plan deletes most of the selected ones. */
 export async function findMassDeletion(
   client: Client,
-  { selectors }: Selection,
+  { protectsQueueFile, selectors }: Selection,
   plan: FilePlan,
 ): Promise<{ readonly deletedCount: number; readonly keptCount: number } | null> {
   const { changes } = plan;
@@ -85,6 +85,7 @@ export async function findMassDeletion(
     if (kept.size >= deleted.size) return null;
     for await (const { lease, path } of client.walk(glob.text)) {
       if (lease || !matches(path) || deleted.has(path) || records.has(path)) continue;
+      if (protectsQueueFile(path)) continue;
       if (kept.add(path).size >= deleted.size) return null;
     }
   }

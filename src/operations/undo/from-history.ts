@@ -73,7 +73,7 @@ async function createMatcher(
     });
     for await (const record of changes) {
       if (record.revision > matcher.lastPreviewRevision) break;
-      matcher.preview(record, selection.isListed(record.path));
+      matcher.preview(record, selection.isListed(record.path) && !selection.omits(record));
     }
     return matcher;
   };

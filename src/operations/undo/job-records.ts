@@ -136,6 +136,7 @@ export function createJobWriteTest(
 ): (record: WriteRecord) => Promise<boolean> {
   const hasLayoutByPath = new Map<string, boolean>();
   return async (record) => {
+    if (selection.omits(record)) return true;
     const placement = locateProtected(selection, record.path);
     if (placement === null || !isByJob(record, placement)) return false;
     return isRecord(client, placement, hasLayoutByPath);

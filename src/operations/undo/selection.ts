@@ -5,9 +5,15 @@ import {
   compileGlob,
   etcdDirectory,
   type Glob,
+  locateQueueFile,
   type Path,
 } from '../../core/paths/index.ts';
-import { isSupervisorRecord } from '../../core/undo/index.ts';
+import {
+  isInUnnamedQueue,
+  isNamedWrite,
+  isSupervisorRecord,
+  type WriteRecord,
+} from '../../core/undo/index.ts';
 import { OperationError } from '../errors.ts';
 import { directoryPrefix, isClusterPath } from '../files/listing.ts';
 
@@ -32,6 +38,10 @@ export type Selection = {
   readonly isProtected: (path: string) => boolean;
   /** True for a selected file that is not protected. */
   readonly isListed: (path: string) => boolean;
+  /** True for a file of a queue, unless an argument at or below that queue selects it. */
+  readonly protectsQueueFile: (path: string) => boolean;
+  /** True for a write that the undo passes over, because a queue has made it by itself. */
+  readonly omits: (record: WriteRecord) => boolean;
   /** The arguments that an empty variable may have shortened. */
   readonly pathsWithEmptyName: readonly string[];
   /** Matches all selected files, and possibly others. */
@@ -49,6 +59,9 @@ export function createSelector(text: string, isExcluded: (path: string) => boole
   return { glob, matches: (path) => glob.matches(path as Path) && !isExcluded(path) };
 }
 
+/** A claim says which jobs a worker runs at present, so like a lock it is never rewound. */
+export const isClaim = (path: string): boolean => locateQueueFile(path)?.part === 'claims';
+
 /** `paths` are those of the arguments that are paths or globs. */
 export function combineArguments(
   given: readonly SelectedArgument[],
@@ -60,12 +73,18 @@ export function combineArguments(
     .reduce((prefix, next) => prefix.slice(0, commonPrefixLength(prefix, next)));
   const matches = (path: string): boolean => selectors.some((selector) => selector.matches(path));
   const isProtected = (path: string): boolean => isSupervisorRecord(path) && !paths.includes(path);
+  const protectsQueueFile = (path: string): boolean =>
+    locateQueueFile(path) !== null &&
+    selectors.every((one) => isInUnnamedQueue(path, one.glob.literalPrefix) || !one.matches(path));
   return {
     arguments: given,
     selectors,
     matches,
     isProtected,
     isListed: (path) => matches(path) && !isProtected(path),
+    protectsQueueFile,
+    omits: (record) =>
+      isClaim(record.path) || (!isNamedWrite(record) && protectsQueueFile(record.path)),
     pathsWithEmptyName: paths.filter((path) => path !== '/' && path.endsWith('/')),
     enclosingGlob: `${commonPrefix.slice(0, limits.pathBytesMax - 2)}**`,
     words: given.flatMap(({ words }) => words),

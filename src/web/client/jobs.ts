@@ -1,5 +1,8 @@
+import { limits } from '../../base/index.ts';
+import { createJobSource, type FailedJob } from '../../client/index.ts';
 import type { FoundJob, JobQuery, ShardReport, SharedJobReport } from '../../core/jobs/index.ts';
 import { formatShards } from '../../core/locks/index.ts';
+import { toQueuePath } from '../../core/paths/index.ts';
 import { findJobs } from '../../operations/locks/jobs.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';
 import type { JobRow, Report, ReportQuery } from '../reports/types.ts';
@@ -11,18 +14,47 @@ import {
   type ReportSource,
 } from './report-source.ts';
 
+type FailedRow = Omit<FailedJob, 'data'>;
+
 const toJobRow = ({ share, status }: FoundJob): JobRow => ({
   ...status,
   shards: share?.shards.length ?? null,
 });
 
-/** Returns the reader of all jobs, and of the shards of one. */
+/** Returns the reader of all jobs, of the shards of one, and of the failed jobs of a queue. */
 export function openJobs({ client }: ReportSource): ReportReader {
   const read = async (query: Omit<JobQuery, 'nowMs'>): Promise<FoundJob[]> =>
     (await findJobs(client, { ...query, nowMs: Date.now() }).catch(ignoreDenial)) ?? [];
   const readAll = cacheByCost(() => read({ selection: '/' }));
 
+  // The page refreshes itself, and a failed job may be large.
+  let failed: { readonly key: string; readonly rows: FailedRow[] } | null = null;
+
+  async function reportQueue(query: ReportQuery): Promise<Report> {
+    const found = await read({ selection: query.subject, isExact: true });
+    const status = found.find((one) => one.status.kind === 'queue')?.status;
+    const job = status?.queue ? { ...status, queue: status.queue } : null;
+    const rows = job?.queue.failed ? await readFailed(job.path) : [];
+    const pager = new Pager<FailedRow>(query);
+    for (const [i, row] of rows.entries())
+      if (pager.matchesSearch(() => [row.id, row.jobId ?? '', row.group ?? '', row.error]))
+        pager.add(toSortKey(i), row);
+    return { name: 'queue', job, listedCount: rows.length, page: pager.toPage((row) => row) };
+  }
+
+  async function readFailed(path: string): Promise<FailedRow[]> {
+    const limit = limits.queueFailedShownMax;
+    const names = await createJobSource(client).list(toQueuePath(path, 'failed'), undefined, limit);
+    const key = names.join(' ');
+    if (failed?.key === key) return failed.rows;
+    const rows: FailedRow[] = [];
+    for await (const { data: _, ...row } of client.job(path).listFailed({ limit })) rows.push(row);
+    failed = { key, rows };
+    return rows;
+  }
+
   return async (query) => {
+    if (query.name === 'queue') return reportQueue(query);
     if (query.name === 'job') {
       const found = await read({ selection: query.subject, isExact: true });
       const job = found.find(({ share }) => share !== null)?.share ?? undefined;

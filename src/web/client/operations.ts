@@ -9,7 +9,7 @@ export {
   readChangeVersions,
   readHistoryPage,
 } from './history.ts';
-export { removeJob, triggerJob } from './job-actions.ts';
+export { changeFailedJobs, removeJob, triggerJob } from './job-actions.ts';
 export { findFileAbove } from './new-paths.ts';
 export {
   checkDeletion,

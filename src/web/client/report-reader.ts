@@ -20,6 +20,7 @@ export function openReport(source: ReportSource, { name, subject }: ReportQuery)
       return openLocks(source);
     case 'jobs':
     case 'job':
+    case 'queue':
       return openJobs(source);
     case 'leases':
     case 'lease':

@@ -1,6 +1,7 @@
-// Runs or removes a schedule.
-import type { JobStatus } from '../../core/jobs/index.ts';
+// Runs or removes a schedule, and removes an empty queue.
+import { countQueuedJobs, type JobStatus } from '../../core/jobs/index.ts';
 import { scheduleFileName } from '../../core/locks/index.ts';
+import { toQueuePath } from '../../core/paths/index.ts';
 import { describeFailure } from '../api.ts';
 import { confirmAction, notify } from '../editing/confirm.tsx';
 import { loadOperations } from '../load-operations.ts';
@@ -29,10 +30,13 @@ const run = ({ path }: JobStatus): Promise<boolean> =>
     },
   });
 
-const remove = ({ path }: JobStatus): Promise<boolean> =>
+const remove = ({ kind, path }: JobStatus): Promise<boolean> =>
   confirmAction({
     title: `Remove ${path}?`,
-    body: 'This forgets the schedule and its results. If a program starts it again, it does not make up for the times that it has missed.',
+    body:
+      kind === 'queue'
+        ? 'This forgets the empty queue, until a program uses it again.'
+        : 'This forgets the schedule and its results. If a program starts it again, it does not make up for the times that it has missed.',
     action: 'Remove',
     isDestructive: true,
     run: async () => {
@@ -42,7 +46,12 @@ const remove = ({ path }: JobStatus): Promise<boolean> =>
   });
 
 export function renderJobActions(job: JobStatus) {
-  const { kind, path, processes, running, state } = job;
+  const { kind, path, processes, queue, running, state } = job;
+  if (queue !== null) {
+    const isUnused = countQueuedJobs(queue) === 0 && processes?.length === 0;
+    const mayRemove = isUnused && canWrite(toQueuePath(path, 'marker'));
+    return mayRemove && renderAction('Remove', `Remove ${path}`, () => remove(job));
+  }
   if (kind !== 'schedule' || !canWrite(`${path === '/' ? '' : path}/${scheduleFileName}`))
     return null;
   if (processes?.length) return renderAction('Run', `Run ${path}`, () => run(job));

@@ -7,6 +7,7 @@ import { canWriteAnything } from '../session.ts';
 import { renderJobActions } from './job-actions.tsx';
 import { lockLists } from './leases.tsx';
 import { LockProgram } from './lock-program.tsx';
+import { describeQueue } from './queue.tsx';
 import {
   formatAge,
   type PageContext,
@@ -29,6 +30,7 @@ const toneByState: Record<State, Tone> = {
   stuck: 'bad',
   damaged: 'bad',
   overdue: 'warn',
+  behind: 'warn',
   interrupted: 'warn',
   'no process': 'warn',
   'no owner': 'warn',
@@ -75,28 +77,30 @@ const renderProcesses = ({ processes }: JobRow) =>
     <span title={processes.join(', ')}>{formatNumber(processes.length)}</span>
   );
 
+function toJobUrl(kind: JobRow['kind'], subject: string): string {
+  if (kind === 'queue') return toReportUrl({ name: 'queue', subject });
+  return kind === 'share' ? toReportUrl({ name: 'job', subject }) : toUrl(subject);
+}
+
+function describeWork(context: PageContext, { kind, queue, schedule, shards }: JobRow): string {
+  if (queue !== null) return describeQueue(context, queue);
+  return shards === null ? (schedule ?? kind) : `Shards: ${formatNumber(shards)}`;
+}
+
 export const renderJobs = (context: PageContext, report: ReportOf<'jobs'> | null) => [
   renderListTitle(context, lockLists),
   renderSearch(context, report?.page, { hint: 'Search by path or kind', statuses }),
   renderPage(context, report?.page, {
     label: 'Jobs',
     identify: ({ kind, path }) => `${path} ${kind}`,
-    empty: 'You can see no job of share, schedule or once.',
+    empty: 'You can see no job of share, schedule or once, and no queue.',
     columns: [
       {
         title: 'job',
-        cell: ({ kind, path }) => (
-          <a href={kind === 'share' ? toReportUrl({ name: 'job', subject: path }) : toUrl(path)}>
-            {path}
-          </a>
-        ),
+        cell: ({ kind, path }) => <a href={toJobUrl(kind, path)}>{path}</a>,
       },
       { title: 'state', cell: renderState },
-      {
-        title: 'work',
-        cell: ({ kind, schedule, shards }) =>
-          shards === null ? (schedule ?? kind) : `Shards: ${formatNumber(shards)}`,
-      },
+      { title: 'work', cell: (job) => describeWork(context, job) },
       { title: 'processes', style: 'n', cell: renderProcesses },
       { title: 'next time', cell: ({ nextMs }) => formatTime(nextMs) },
       { title: 'last success', style: 'fill', cell: (job) => renderResult(job.lastSuccess) },

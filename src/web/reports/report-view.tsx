@@ -4,6 +4,7 @@ import { renderCluster } from './cluster.tsx';
 import { renderJob, renderJobs } from './jobs.tsx';
 import { renderLease, renderLeases } from './leases.tsx';
 import { renderLock, renderLocks } from './locks.tsx';
+import { renderQueue } from './queue.tsx';
 import type { PageContext, ReportOf } from './report-parts.tsx';
 import { reportPages } from './reports.ts';
 import { renderRoutes, renderService, renderServices } from './services.tsx';
@@ -25,6 +26,7 @@ const renderers: Renderers = {
   lock: renderLock,
   jobs: renderJobs,
   job: renderJob,
+  queue: renderQueue,
   leases: renderLeases,
   lease: renderLease,
   cluster: renderCluster,

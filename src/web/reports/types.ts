@@ -1,6 +1,7 @@
 // The queries of the Services, Locks and Cluster pages, and the reports that answer them.
+import type { FailedJob } from '../../client/index.ts';
 import type { DirectoryQuotaUse } from '../../core/health/index.ts';
-import type { JobStatus, ShardReport, WorkerReport } from '../../core/jobs/index.ts';
+import type { JobStatus, QueueStatus, ShardReport, WorkerReport } from '../../core/jobs/index.ts';
 import type { LockKind as EntryKind } from '../../core/locks/index.ts';
 import type { ListedState } from '../../core/services/index.ts';
 import type { UsageRow } from '../../operations/usage.ts';
@@ -13,6 +14,7 @@ export type ReportName =
   | 'lock'
   | 'jobs'
   | 'job'
+  | 'queue'
   | 'leases'
   | 'lease'
   | 'cluster'
@@ -180,6 +182,14 @@ export type Report =
         | readonly (Omit<WorkerReport, 'shards'> & { readonly shards: string })[]
         | null;
       readonly page: RowPage<ShardReport>;
+    }
+  | {
+      readonly name: 'queue';
+      /** `null` if there is no such queue. */
+      readonly job: (JobStatus & { readonly queue: QueueStatus }) | null;
+      /** The failed jobs that were read, of which `page` has those that match. */
+      readonly listedCount: number;
+      readonly page: RowPage<Omit<FailedJob, 'data'>>;
     }
   | { readonly name: 'leases'; readonly page: RowPage<LeaseRow> }
   | { readonly name: 'lease'; readonly lease: LeaseRow | null; readonly page: RowPage<string> }

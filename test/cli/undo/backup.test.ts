@@ -7,6 +7,7 @@ import { doozer } from '../../../src/cli/doozer/main.ts';
 import { type Client, put } from '../../../src/client/connect/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { openQueueFiles } from '../../support/queue-files.ts';
 import { eventually, until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
@@ -19,6 +20,7 @@ let client: Client;
 let revision: number;
 let moveId: string;
 let expiry: number;
+let acceptedJobs: string[];
 
 async function run(line: string, input = '') {
   const terminal = new FakeTerminal(input, { DOOZER_URI: daemon.address });
@@ -66,6 +68,8 @@ beforeAll(async () => {
   await write('/jobs', [...records, 'checkpoints/own'], 'old');
   await write('/late', ['job/.layout', 'job/checkpoints/1'], 'old');
   await client.set('/source', 'only copy');
+  const [kept, gone] = ['kept', 'gone'].map((name) => openQueueFiles(client, `/queues/${name}`));
+  const finished = [await kept.add({ data: 1 }), await gone.add({ data: 2 })];
   for (const name of ['key', 'logout']) await client.set(`/ttl/${name}`, 'x', { ttl: '7d' });
   expiry = (await client.get('/ttl/key')).lease;
   revision = await client.set('/ttl/permanent', 'y');
@@ -73,6 +77,9 @@ beforeAll(async () => {
   await write('/jobs', [...records, 'checkpoints/own', 'gone/step/.once'], 'new');
   await write('/late', ['job/checkpoints/1'], 'in the backup');
   await run('rm -r /jobs/gone');
+  for (const path of finished) await kept.finish(path);
+  acceptedJobs = [await gone.add({ data: 3 }), await kept.add({ data: 4 })];
+  await run('rm -r /queues/gone');
   await client.delete('/ttl/logout');
   await client.set('/ttl/newer', 'x', { ttl: '7d' });
   await run('rm -r /ttl');
@@ -95,6 +102,12 @@ it('warns if only the backup has the move whose target it undoes', async () => {
     output: 'only copy',
     errors: expect.stringContaining('reading the backup'),
   });
+});
+
+it('restores the backlog that a command has deleted, and leaves the work of queues alone', async () => {
+  expect((await run(`undo /queues --to ${revision} --yes`)).errors).toContain('from the backup');
+  const jobs = await client.walk('/queues/*/.queue/ready/*').toArray();
+  expect(jobs.map(({ path }) => path)).toEqual(acceptedJobs);
 });
 
 it('restores the files with a TTL that a command has deleted', async () => {

@@ -109,3 +109,19 @@ test('one file that comes and goes does not make its directory busy', () => {
   for (let i = 0; i < 1000; i++) site.apply(i % 2 ? del('/flag') : set('/flag'));
   expect(site.read(oldest).busyGaps.map(({ path }) => path)).toEqual(['/flag']);
 });
+
+test("the work of a queue leaves other files alone without a gap, and an operator's deletion stays", () => {
+  const site = createSite();
+  const jobs = Array.from({ length: 1000 }, (_, i) => `/hooks/.queue/ready/~${i}`);
+  for (const path of jobs)
+    site.apply(together(set(path), set('/hooks/.queue/marker'), count('/n')));
+  site.apply(del(jobs[0]), /^$/, named);
+  site.restart();
+  for (const path of jobs.slice(1)) site.apply(del(path));
+
+  const { busyGaps = [], events } = site.read(oldest);
+  expect([busyGaps, events.slice(0, 2).map(({ path }) => path)]).toEqual([
+    [],
+    ['/config', jobs[0]],
+  ]);
+});

@@ -12,6 +12,9 @@ import {
   writing,
 } from './tools.ts';
 
+const lacksQueue = (call: Promise<unknown>) =>
+  call.catch((error) => error.code === 'ERR_NO_ENTRY' || Promise.reject(error));
+
 const reads = {
   'Namespace.get': (client, options) => client.get(stored.file, options),
   'Namespace.getJson': (client, options) => client.getJson(stored.file, options),
@@ -63,6 +66,9 @@ export const requestRows: Record<string, LibraryRow> = {
   'Queue.add': writing((client, path) => client.queue(path).add(1)),
   'Job.status': reading(async (client) => (await client.job('/no-job').status()) === null),
   'Job.remove': reading(async (client) => !(await client.job('/no-job').remove())),
+  'Job.listFailed': reading((client) => lacksQueue(client.job('/no-job').listFailed().next())),
+  'Job.retryFailed': reading((client) => lacksQueue(client.job('/no-job').retryFailed('all'))),
+  'Job.removeFailed': reading((client) => lacksQueue(client.job('/no-job').removeFailed('all'))),
   'Job.trigger': reading((client) =>
     client
       .job('/no-job')

@@ -1,8 +1,14 @@
 import { expiryAuthorName, limits, type Revision } from '../../../base/index.ts';
 import type { Client, Event } from '../../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../../core/documents/index.ts';
-import { toDirectoryGap } from '../../../core/paths/index.ts';
-import { describeGaps } from '../../../core/undo/index.ts';
+import { locateQueueFile, toDirectoryGap } from '../../../core/paths/index.ts';
+import {
+  describeGaps,
+  formatPaths,
+  isInUnnamedQueue,
+  isNamedWrite,
+  isOmittedQueueWrite,
+} from '../../../core/undo/index.ts';
 import { isClusterPath } from '../../../operations/files/listing.ts';
 import { withLongestHistory } from '../../../operations/history/longest-history.ts';
 import { findWrittenBodies, readOlderChanges } from '../../../operations/history/older-changes.ts';
@@ -90,9 +96,19 @@ async function listChanges(
   // The complete part comes first, because its start moves on while the older part is read.
   const watched: (Line | OwnDeletion)[] = [];
   const matchesRecent = createFilter();
+  const given = path.replace(/[*?].*/, '');
+  const omittedQueues = new Set<string>();
+  let namedRevisions: ReadonlySet<number> | undefined;
   for await (const event of watchFromOldest(client, glob, range, hasNotes)) {
     if (event.kind === 'nop' || !matchesPath(event.path)) continue;
     const isMatch = matchesRecent(event);
+    if (isInUnnamedQueue(event.path, given)) {
+      namedRevisions ??= await readNamedQueueWrites(client, glob);
+      if (!namedRevisions.has(event.revision)) {
+        omittedQueues.add(locateQueueFile(event.path)?.queue ?? '');
+        continue;
+      }
+    }
     if (event.kind === 'delete' && !event.by) watched.push({ event, isMatch });
     else if (isMatch) watched.push(await format(event));
   }
@@ -110,7 +126,7 @@ async function listChanges(
   }
   const matchesOlder = createFilter();
   const isSelected = (change: PastChange): boolean =>
-    matchesPath(change.path) && matchesOlder(change);
+    matchesPath(change.path) && matchesOlder(change) && !isOmittedQueueWrite(change, given);
   const older =
     range.from === 1
       ? null
@@ -141,6 +157,10 @@ async function listChanges(
     printNotice(`doozer: no matching changes to ${path} in the retained history`);
     await warnIfEtcdKey(context, path);
   }
+  if (omittedQueues.size > 0)
+    printNotice(
+      `doozer: this omits the work of queues; to see it, give a queue's path: ${formatPaths([...omittedQueues])}`,
+    );
   const lastLines = new Map(lines.map((line) => [line.path, line]));
   if ([...lastLines.values()].some((line) => line.isUndoableDeletion) && !isClusterPath(path))
     printNotice(
@@ -176,6 +196,16 @@ async function readExpiries(client: Client, glob: string): Promise<Map<number, E
   for await (const change of (await readHistory(client, glob, null, false)).changes)
     if (isExpired(change.by)) authorByRevision.set(change.revision, change.by);
   return authorByRevision;
+}
+
+/** A watch does not say which change a write belongs to. */
+async function readNamedQueueWrites(client: Client, glob: string): Promise<Set<number>> {
+  const revisions = new Set<number>();
+  const { changes } = await readHistory(client, glob, null, false, { allowsGaps: true });
+  for await (const change of changes)
+    if (isNamedWrite(change) && locateQueueFile(change.path) !== null)
+      revisions.add(change.revision);
+  return revisions;
 }
 
 const formatSince = (ms: number | null): string =>

@@ -2,7 +2,7 @@
 import { ClusterError, must } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
-import { describeGaps } from '../../../core/undo/index.ts';
+import { describeGaps, isInUnnamedQueue } from '../../../core/undo/index.ts';
 import { isClusterPath } from '../../../operations/files/listing.ts';
 import { readHistory } from '../../../operations/history/retained-history.ts';
 import { describeBusyGaps } from '../../../operations/undo/busy-files.ts';
@@ -51,7 +51,7 @@ export async function readStateFromBackup(
 }
 
 /**
- * Returns the state from the history with gaps, without the files that have a lease or are the cluster's own.
+ * Returns the state from the history with gaps, without the files that have a lease or are the cluster's or a queue's own.
  *
  * @throws ERR_COMPACTED if a gap hides the value of another file.
  */
@@ -66,12 +66,13 @@ export async function readStateAcrossGaps(
   const history = await readHistory(client, glob, point, true, { allowsGaps: true });
   const { after } = history;
   const files = new Map<string, PastFile | null>();
+  const given = glob.replace(/[*?].*/, '');
   const add = (
     path: string,
     version: { body: Uint8Array | null; isLeased: boolean; revision?: number | undefined } | null,
   ): void => {
     if (files.has(path)) return;
-    if (!version?.body || version.isLeased || isClusterPath(path))
+    if (!version?.body || version.isLeased || isClusterPath(path) || isInUnnamedQueue(path, given))
       return void files.set(path, null);
     if ((version.revision ?? 0) > after)
       throw new ClusterError(

@@ -1,8 +1,8 @@
 import { escapeControls, sanitiseProgramName } from '../../../base/index.ts';
-import type { JobResult, JobStatus } from '../../../core/jobs/index.ts';
+import type { JobResult, JobStatus, QueueStatus } from '../../../core/jobs/index.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
 import type { Json } from '../../kit/output/output.ts';
-import { formatTable } from '../../kit/output/table.ts';
+import { formatElapsed, formatTable } from '../../kit/output/table.ts';
 
 export const toTime = (ms: number | null | undefined): string | null =>
   ms ? formatTimestamp(ms) : null;
@@ -16,7 +16,7 @@ export const toResultJson = (result: JobResult | null): Json =>
   };
 
 export function toStatusJson(job: JobStatus): Json {
-  const { givenUp, lastFailure, lastSuccess, nextMs, retryMs, running, ...rest } = job;
+  const { givenUp, lastFailure, lastSuccess, nextMs, queue, retryMs, running, ...rest } = job;
   return {
     ...rest,
     running: running && { worker: running.worker, since: toTime(running.sinceMs) },
@@ -25,29 +25,49 @@ export function toStatusJson(job: JobStatus): Json {
     lastSuccess: toResultJson(lastSuccess),
     lastFailure: toResultJson(lastFailure),
     givenUp: toResultJson(givenUp),
+    queue: queue && toQueueJson(queue),
   };
 }
+
+const toQueueJson = ({ oldestDueMs, ...counts }: QueueStatus): Json => ({
+  ...counts,
+  oldestDue: toTime(oldestDueMs),
+});
 
 export const describeResult = ({ endedMs, error, worker }: JobResult): string =>
   `${toTime(endedMs)} in ${sanitiseProgramName(worker)}${error === null ? '' : `: ${error}`}`;
 
-/** Returns the table, and the details of the job at `selection` and of those that run or need attention. */
-export function formatJobs(jobs: readonly JobStatus[], selection: string): string {
-  const table = formatTable([
+/** Returns the tables, and the details of the job at `selection` and of those that run or need attention. */
+export function formatJobs(jobs: readonly JobStatus[], selection: string, nowMs: number): string {
+  const table = [
     ['JOB', 'SCHEDULE', 'STATE', 'PROCESSES', 'LAST SUCCESS', 'NEXT'],
-    ...jobs.map(({ kind, lastSuccess, nextMs, path, processes, schedule, state }) => [
-      path,
-      schedule ?? kind,
-      state,
-      String(processes?.length ?? 'unknown'),
-      toTime(lastSuccess?.endedMs) ?? '-',
-      toTime(nextMs) ?? '-',
-    ]),
-  ]);
+    ...jobs
+      .filter(({ queue }) => queue === null)
+      .map(({ kind, lastSuccess, nextMs, path, processes, schedule, state }) => [
+        path,
+        schedule ?? kind,
+        state,
+        String(processes?.length ?? 'unknown'),
+        toTime(lastSuccess?.endedMs) ?? '-',
+        toTime(nextMs) ?? '-',
+      ]),
+  ];
+  const queueTable = [
+    ['QUEUE', 'STATE', 'WORKERS', 'WAITING', 'DELAYED', 'RUNNING', 'FAILED', 'OLDEST'],
+    ...jobs.flatMap(({ path, processes, queue, state }) => {
+      if (queue === null) return [];
+      const { delayed, failed, oldestDueMs, running, waiting } = queue;
+      const counts = [processes?.length, waiting, delayed, running, failed].map(String);
+      return [[path, state, ...counts, oldestDueMs ? formatElapsed(nowMs - oldestDueMs) : '-']];
+    }),
+  ];
+  const tables = [table, queueTable]
+    .filter((rows) => rows.length > 1)
+    .map((rows) => formatTable(rows));
   const detailed = jobs.filter(
     ({ needsAttention, path, running }) => needsAttention || running !== null || path === selection,
   );
-  return [table, ...detailed.map(formatDetails)].join('\n');
+  return [...tables, ...detailed.map(formatDetails)].join('\n');
 }
 
 function formatDetails(job: JobStatus): string {

@@ -7,14 +7,16 @@ import { describeResult, formatJobs, toResultJson, toStatusJson } from './format
 
 export const listJobs: Action = async ({ connect, isJson, print, printNotice }, [given]) => {
   const selection = parseJobPath(given ?? '/');
-  const found = await findJobs(await connect(), { selection, nowMs: Date.now() });
+  const client = await connect();
+  const nowMs = Date.now();
+  const found = await findJobs(client, { selection, nowMs });
   const jobs = found.map((job) => job.status);
   if (jobs.length === 0) {
     printNotice(`doozer: there are no jobs${selection === '/' ? '' : ` at or below ${selection}`}`);
     return selection === '/' ? status.done : status.not;
   }
   if (isJson) for (const job of jobs) await print('', toStatusJson(job));
-  else await print(formatJobs(jobs, selection), null);
+  else await print(formatJobs(jobs, selection, nowMs), null);
   return jobs.some((job) => job.needsAttention) ? status.not : status.done;
 };
 
@@ -38,7 +40,7 @@ export const removeJob: Action = async ({ connect, isJson, print, printNotice },
 };
 
 /** @throws ERR_BAD_PATH */
-function parseJobPath(text: string): string {
+export function parseJobPath(text: string): string {
   const path = parsePath(text.replace(/(?<=.)\/$/, ''));
   if (path !== null) return path;
   throw new ClusterError(

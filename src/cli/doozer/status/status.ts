@@ -98,6 +98,12 @@ function formatStatus(status: ClusterStatus, showsDirectories: boolean): string 
   }
   const jobs = describeJobAttention(status.jobs);
   if (jobs !== null) rows.push(['jobs', `${jobs}; run "doozer jobs"`]);
+  for (const { delayed, failed, oldestDueMs, path, running, waiting, workers } of status.jobs
+    .queues) {
+    const age = oldestDueMs === null ? '' : ` (oldest ${formatElapsed(Date.now() - oldestDueMs)})`;
+    const counts = `${waiting} waiting${age}, ${delayed} delayed, ${running} running, ${failed} failed`;
+    rows.push(['queue', `${path}: ${counts}; ${formatCount(workers, 'worker')}`]);
+  }
   // The row `not secure` already covers a rollout in progress.
   if (status.optionalSecurity === null) rows.push(...formatOpenAccess(status.openAccess));
   const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;

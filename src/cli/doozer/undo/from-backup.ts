@@ -10,6 +10,7 @@ import type { WalkedFile } from '../../../client/index.ts';
 import { comparePaths, etcdDirectory, type Glob, type Path } from '../../../core/paths/index.ts';
 import type { WriteRecord } from '../../../core/undo/index.ts';
 import { walkResuming } from '../../../operations/files/listing.ts';
+import { FileCollector } from '../../../operations/undo/collector.ts';
 import { readPreviousBody } from '../../../operations/undo/from-history.ts';
 import { JobRecords } from '../../../operations/undo/job-records.ts';
 import { OperatorWrites } from '../../../operations/undo/operator-writes.ts';
@@ -19,7 +20,7 @@ import {
   type PlannedChange,
   toPastVersion,
 } from '../../../operations/undo/plan.ts';
-import type { Selection } from '../../../operations/undo/selection.ts';
+import { isClaim, type Selection } from '../../../operations/undo/selection.ts';
 import type { RestoredState, StoredFile } from '../../../server/backup/index.ts';
 import { withProgress } from '../../kit/output/progress.ts';
 import type { PastPoint } from '../../kit/times/restore-point.ts';
@@ -85,6 +86,7 @@ export async function planFromBackup(
       walkResuming((after) => client.walk(glob.text, { after })),
     );
   let count = 0;
+  let lacksQueueFiles = false;
   await withProgress(context.terminal, async (show) => {
     for (const selector of selectors) {
       for await (const { current, path, stored } of pairFiles(selector.glob)) {
@@ -96,6 +98,12 @@ export async function planFromBackup(
           selectors.find(({ matches }) => matches(path)) !== selector
         )
           continue;
+        if (isClaim(path)) continue;
+        // Only the log shows whether the queue or an operator has changed it.
+        if (selection.protectsQueueFile(path)) {
+          lacksQueueFiles ||= stored !== null && stored.created !== current?.created;
+          continue;
+        }
         const past = stored && (await plan.storeVersion(toPastVersion(stored), stored.body));
         fileByPath.set(path, { path, past, current: await plan.storeCurrent(current) });
         checkFileCount(fileByPath.size);
@@ -105,7 +113,7 @@ export async function planFromBackup(
     const { revision } = restored.state;
     await followLaterWrites(
       context,
-      { backup, revision, selection },
+      { backup, revision, selection, lacksQueueFiles },
       [...fileByPath.values()],
       followers,
     );
@@ -132,6 +140,8 @@ type LaterWrites = {
   readonly backup: FoundBackup;
   readonly revision: number;
   readonly selection: Selection;
+  /** True if files of a queue that was not named are gone since that state. */
+  readonly lacksQueueFiles: boolean;
 };
 
 type Followers = {
@@ -142,11 +152,11 @@ type Followers = {
 
 /**
  * Finds what a state does not have: the last values of deleted records, and who has deleted the files that
- * expire. `files` are those that differ.
+ * expire and the jobs of queues. `files` are those that differ.
  */
 async function followLaterWrites(
   context: UndoContext,
-  { backup, revision, selection }: LaterWrites,
+  { backup, lacksQueueFiles, revision, selection }: LaterWrites,
   files: readonly PlannedChange[],
   { jobRecords, operatorWrites, plan }: Followers,
 ): Promise<void> {
@@ -159,12 +169,14 @@ async function followLaterWrites(
   const mayLackKeys = deleted.length > 0 || files.length === 0;
   const isEtcdOnly = selection.enclosingGlob.startsWith(`${etcdDirectory}/`);
   // Nothing else justifies reading the backup a second time.
-  if (isEtcdOnly || !(hasExpiring || mayLackKeys)) return;
+  if (isEtcdOnly || !(hasExpiring || mayLackKeys || lacksQueueFiles)) return;
+  const queueFiles = new FileCollector(plan, selection, null, () => {});
   const follow = async (
     record: WriteRecord,
     readPrevious: () => Promise<Uint8Array>,
   ): Promise<void> => {
-    const { previous } = record;
+    const { path, previous } = record;
+    if (selection.protectsQueueFile(path)) return queueFiles.add(record, readPrevious);
     await jobRecords.follow(record, readPrevious);
     await operatorWrites.follow(
       record,
@@ -192,7 +204,10 @@ async function followLaterWrites(
       );
     operatorWrites.abandon();
     if (hasExpiring) warn('files with a TTL stay as they are');
+    if (lacksQueueFiles) warn('each queue stays as it is, unless you give its path');
+    return;
   }
+  await queueFiles.finish(await context.connect(), revision);
 }
 
 type FilePair = {

@@ -43,7 +43,8 @@ export async function listChanges(
     { allowsGaps: true },
   );
   const log = new ChangeLog();
-  for await (const record of changes) if (selection.isListed(record.path)) log.add(record);
+  for await (const record of changes)
+    if (selection.isListed(record.path) && !selection.omits(record)) log.add(record);
   const all = log.finish();
   const shown = isJson ? all : selectNotable(all);
   if (isJson) await terminal.write(all.map(toJsonLines).join(''));

@@ -1,12 +1,13 @@
 // Implements `Namespace.job`.
 import { ClusterError } from '../../../base/index.ts';
 import {
+  countQueuedJobs,
   type FoundJob,
   type JobResult,
   type JobStatus,
   readJobs,
 } from '../../../core/jobs/index.ts';
-import { parsePath, pathSyntaxHint } from '../../../core/paths/index.ts';
+import { parsePath, pathSyntaxHint, toQueuePath } from '../../../core/paths/index.ts';
 import {
   badPathError,
   type CallOptions,
@@ -17,9 +18,18 @@ import {
 import { del, when } from '../../data/index.ts';
 import { withTimeout } from '../../transport/index.ts';
 import type { JobDeps } from '../types.ts';
+import {
+  changeFailedJobs,
+  type FailedJob,
+  type FailedJobsResult,
+  listFailedJobs,
+} from './failed-jobs.ts';
+import { createJobSource } from './source.ts';
 import { requestRun } from './trigger.ts';
 
-/** A job of `schedule`, `once` or `share`, which any process may run. */
+const failedListRules = { names: ['limit', ...callRules.names] } as const;
+
+/** A job of `schedule`, `once` or `share`, or a queue, which any process may run. */
 export type Job = {
   /**
    * Returns the state of the job, or `null` if there is none at this path.
@@ -37,16 +47,48 @@ export type Job = {
    */
   readonly trigger: (options?: WaitOptions) => Promise<JobResult>;
   /**
-   * Forgets a schedule that has no process. Returns false if there is no job at this path.
+   * Forgets a schedule that has no process, or a queue that has neither jobs nor workers. Returns false if there is no job at this path.
    *
-   * @throws ERR_BAD_ARGUMENT if the schedule may have a process, and for `once` and `share`, which would repeat their work.
+   * @throws ERR_BAD_ARGUMENT if the schedule may have a process or the queue is in use, and for `once` and `share`, which would repeat their work.
    */
   readonly remove: (options?: CallOptions) => Promise<boolean>;
+  /**
+   * Lists the jobs that a queue has given up, by group and then oldest first.
+   *
+   * @throws ERR_NO_ENTRY if there is no queue at this path.
+   */
+  readonly listFailed: (
+    options?: CallOptions & { readonly limit?: number },
+  ) => AsyncGenerator<FailedJob, void>;
+  /**
+   * Gives failed jobs of a queue all their attempts again, at the end of their groups. Many jobs take several
+   * transactions, so after an error, repeat the call.
+   *
+   * @throws ERR_NO_ENTRY if there is no queue at this path.
+   */
+  readonly retryFailed: (
+    ids: readonly string[] | 'all',
+    options?: CallOptions,
+  ) => Promise<FailedJobsResult>;
+  /** Deletes failed jobs of a queue. It is otherwise like `retryFailed`. */
+  readonly removeFailed: (
+    ids: readonly string[] | 'all',
+    options?: CallOptions,
+  ) => Promise<FailedJobsResult>;
 };
 
 /** @param deps  those of the root namespace. `givenPath` is the same job in the caller's. */
 export function openJob(deps: JobDeps, path: string, givenPath: string): Job {
   if (parsePath(path) === null) throw badPathError(givenPath, pathSyntaxHint);
+  const changeFailed =
+    (action: 'retry' | 'remove'): Job['retryFailed'] =>
+    async (ids, given = {}) => {
+      if (ids !== 'all' && !(Array.isArray(ids) && ids.every((id) => typeof id === 'string')))
+        throw new TypeError('"ids" must be an array of ids from listFailed, or "all"');
+      const options = captureOptions(given, callRules);
+      await checkQueueExists(deps, `Cannot ${action} the failed jobs of "${path}"`, path, options);
+      return changeFailedJobs(deps.client, path, action, ids, options);
+    };
   return {
     status: async (options = {}) => {
       const found = await findJob(deps, path, captureOptions(options, callRules));
@@ -60,7 +102,29 @@ export function openJob(deps: JobDeps, path: string, givenPath: string): Job {
       });
     },
     remove: async (options = {}) => remove(deps, path, captureOptions(options, callRules)),
+    async *listFailed(given = {}) {
+      const { limit, ...options } = captureOptions(given, failedListRules);
+      await checkQueueExists(deps, `Cannot list the failed jobs of "${path}"`, path, options);
+      yield* listFailedJobs(deps.client, path, { ...options, limit });
+    },
+    retryFailed: changeFailed('retry'),
+    removeFailed: changeFailed('remove'),
   };
+}
+
+/** A misspelt path must not look like a queue without failures. */
+async function checkQueueExists(
+  { client }: JobDeps,
+  action: string,
+  path: string,
+  options: CallOptions,
+): Promise<void> {
+  for (const part of ['marker', 'failed'] as const)
+    if ((await client.stat(toQueuePath(path, part), options)) !== null) return;
+  throw new ClusterError(
+    'ERR_NO_ENTRY',
+    `${action}: there is no such queue; "doozer jobs" lists them`,
+  );
 }
 
 async function findJob(
@@ -68,12 +132,11 @@ async function findJob(
   path: string,
   options: CallOptions,
 ): Promise<FoundJob | null> {
-  const jobs = await readJobs(
-    async (glob, visit) => {
-      for await (const file of client.walk(glob, options)) visit(file);
-    },
-    { selection: path, isExact: true, nowMs: calendar.nowMs() },
-  );
+  const jobs = await readJobs(createJobSource(client, options), {
+    selection: path,
+    isExact: true,
+    nowMs: calendar.nowMs(),
+  });
   // A path may have served another kind of job before.
   return jobs.find(({ status }) => status.kind === 'schedule') ?? jobs.at(-1) ?? null;
 }
@@ -116,15 +179,25 @@ async function remove(deps: JobDeps, path: string, options: CallOptions): Promis
 }
 
 /** Returns why the job must stay, or `null` if it may be removed. */
-function explainRefusal({ kind, path, processes, running, state }: JobStatus): string | null {
+function explainRefusal({
+  kind,
+  path,
+  processes,
+  queue,
+  running,
+  state,
+}: JobStatus): string | null {
   const deletion = `"doozer rm -r ${path}"`;
   if (kind === 'once')
     return `its record keeps the work from running twice; if no program calls it any more, delete it with ${deletion}`;
   if (kind === 'share')
     return `its shards would lose their checkpoints; if no program runs it any more, delete it with ${deletion}`;
+  const jobCount = queue ? countQueuedJobs(queue) : 0;
+  if (jobCount > 0)
+    return `the queue has ${jobCount} ${jobCount === 1 ? 'job' : 'jobs'}; let its workers finish, and retry or discard what has failed, or delete the queue and its jobs with ${deletion}`;
   const worker = running?.worker ?? processes?.[0];
   if (worker !== undefined)
-    return `the process ${JSON.stringify(worker)} runs it; take the schedule out of that program first`;
+    return `the process ${JSON.stringify(worker)} runs it; take the ${kind} out of that program first`;
   if (processes === null && state !== 'overdue')
     return 'a process of release 0.11.0 may still run it; stop that, and try again once the job is overdue';
   return null;

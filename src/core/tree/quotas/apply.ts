@@ -16,6 +16,7 @@ import {
   quotaRules,
 } from './directory-quotas.ts';
 import { checkQuotaDirectory, isQuotaFile, parseQuotaLimits, toQuotaDirectory } from './files.ts';
+import { findMovedQueue } from './queues.ts';
 import { isInReserve, isMove, reserveRules } from './reserve.ts';
 
 /** Updates the quotas whose files the draft has changed. After a refusal, discard the draft. */
@@ -73,7 +74,7 @@ export function* countFiles(
 /**
  * Returns the reason to refuse the draft, or `null`. Only the net effect counts, so a command that does
  * not add to a directory always passes, even if the directory is above its quota. So does one that may use
- * the reserve.
+ * the reserve, or that moves the jobs of a queue.
  */
 export function checkQuotas(draft: Draft, state: TreeState): string | null {
   if (draft.quotas === state.quotas) return null;
@@ -89,11 +90,27 @@ export function checkQuotas(draft: Draft, state: TreeState): string | null {
       if (previous !== null) quotas = quotas.withFile(path, bodyLength(previous), 1);
     } else others.push(event);
   }
+  if (movesJobs(draft, others)) return null;
   return findExcess(state, quotas, others, (after, addedBytes) => {
     const deletedBytes = sumDeletedBytes(others, after.path);
     const hasRoom = after.bytes <= (after.bytesMax ?? 0) + reserveRules.moveBytesMax;
     return hasRoom && isMove(addedBytes + deletedBytes, deletedBytes);
   });
+}
+
+function movesJobs({ queues }: Draft, events: readonly Event[]): boolean {
+  const queue = findMovedQueue(
+    events.map((event) => {
+      const [file, previous] = getFiles(event);
+      return {
+        path: event.path,
+        before: previous && bodyLength(previous),
+        after: file && bodyLength(file),
+      };
+    }),
+  );
+  // Otherwise each move of one job could add another id.
+  return queue !== null && queues.get(queue).idCount <= queues.get(queue).jobCount;
 }
 
 const getFiles = (event: Event): [file: File | null, previous: File | null] =>

@@ -38,7 +38,8 @@ export type FileShape = {
 };
 
 const queueEntry = /\/[0-9]{16}$/;
-const jobRecord = /\/\.(?:schedule|once|layout|share\/.+|(?:failures|processes)\/[^/]+)$/;
+const jobRecord =
+  /\/\.(?:schedule|once|layout|share\/.+|queue\/marker|(?:failures|processes|queue\/claims)\/[^/]+)$/;
 const checkpoint = /\/checkpoints(?:-\d+)?\/[^/]+$/;
 
 function classify({ path, valueBytes, lease }: FileShape): 'lock' | 'jobRecord' | null {

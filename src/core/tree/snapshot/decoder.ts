@@ -34,6 +34,7 @@ import { RecentFiles } from '../etcd/recent-files.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from '../etcd/version.ts';
 import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
+import { QueueTotals } from '../quotas/queues.ts';
 import { countReserved, noReservedTotals } from '../quotas/reserve.ts';
 import { readQuotas } from '../quotas/snapshot.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
@@ -102,6 +103,7 @@ type SnapshotHeader = {
     | 'leases'
     | 'leasesDigest'
     | 'expiringFileCount'
+    | 'queues'
     | 'reserved'
     | 'fileBytes'
     | 'largeValueBytes'
@@ -199,6 +201,7 @@ class TreeSnapshotDecoder {
   #fileCount = 0;
   #expiringFileCount = 0;
   #reserved = noReservedTotals;
+  #queues = new QueueTotals();
   readonly #indexedPaths: Path[] = [];
 
   constructor({ values = null, copies = false }: DecoderOptions) {
@@ -365,6 +368,7 @@ class TreeSnapshotDecoder {
     const mayBePacked = !isAccount && length <= packedPathBytesMax && bodyBytes <= packedBytesMax;
     const name = decodePathBytes(path);
     this.#reserved = countReserved(this.#reserved, { path: name, valueBytes: bodyBytes, lease }, 1);
+    this.#queues = this.#queues.withFile(name, bodyBytes, 1);
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     this.#fileCount++;
     if (isIndexed(name)) this.#indexedPaths.push(name);
@@ -425,6 +429,7 @@ class TreeSnapshotDecoder {
       filesDigest: this.#filesDigestSum.sum,
       expiringFileCount: this.#expiringFileCount,
       reserved: this.#reserved,
+      queues: this.#queues,
       fileBytes: this.#fileBytes,
       largeValueBytes: this.#largeValueBytes,
       lastEvent: this.#rebuildLastEvent(header, files),

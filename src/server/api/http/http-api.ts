@@ -12,6 +12,7 @@ import { type ConnectionDeps, HttpConnection } from './connection.ts';
 import { removeFileOrTree } from './delete-tree.ts';
 import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
+import { addJob } from './queue.ts';
 import { read } from './read.ts';
 import { send } from './response.ts';
 import { authChallengeHeaders, type HttpSession } from './session.ts';
@@ -83,6 +84,10 @@ const transactions: MethodHandlers = {
   POST: { authorize: (client) => client.getRefusal('write'), parameters: [], handle: transact },
 };
 
+const queues: MethodHandlers = {
+  POST: { authorize: (client) => client.getRefusal('write'), parameters: [], handle: addJob },
+};
+
 const leases: MethodHandlers = {
   DELETE: {
     authorize: (client) => client.getRefusal('write'),
@@ -116,6 +121,12 @@ export const routes: readonly Route[] = [
   },
   { name: '/v1/watch', pattern: /^\/v1\/watch$/, methods: watching },
   { name: '/v1/transaction', pattern: /^\/v1\/transaction$/, methods: transactions },
+  {
+    name: '/v1/queue/PATH',
+    pattern: /^\/v1\/queue(\/.+)/,
+    decode: decodeTreePath,
+    methods: queues,
+  },
   { name: '/v1/leases/ID', pattern: /^\/v1\/leases\/(.+)/, methods: leases },
   {
     name: '/v1/keys/SPACE',

@@ -53,14 +53,18 @@ export async function transact(exchange: Exchange): Promise<void> {
   });
 }
 
-type Transaction = {
+export type Transaction = {
   readonly compares: readonly NativeCompare[];
   readonly ifTrue: readonly NativeOperation[];
   readonly ifFalse: readonly NativeOperation[];
 };
 
 function parseTransaction(bytes: Uint8Array): Transaction {
-  const fields = new JsonFieldReader(parseJsonBody(bytes), 'the transaction');
+  const advice = `split it into transactions of at most ${limits.transactionOperationsMax} compares and operations`;
+  const fields = new JsonFieldReader(
+    parseJsonBody(bytes, 'transaction', advice),
+    'the transaction',
+  );
   const transaction = {
     compares: fields.list('compares', parseCompare),
     ifTrue: fields.list('ifTrue', parseOperation),
@@ -83,12 +87,13 @@ function countSeparators(text: string): number {
   return count;
 }
 
-function parseJsonBody(bytes: Uint8Array): unknown {
+/** @param advice  says what to do about a body with too many values. */
+export function parseJsonBody(bytes: Uint8Array, subject: string, advice: string): unknown {
   const text = decodeText(bytes);
   if (text !== null && countSeparators(text) >= limits.httpJsonValuesMax) {
     throw new Problem(
       'ERR_TOO_LARGE',
-      `The transaction has more than ${limits.httpJsonValuesMax} JSON values: split it into transactions of at most ${limits.transactionOperationsMax} compares and operations`,
+      `The ${subject} has more than ${limits.httpJsonValuesMax} JSON values: ${advice}`,
     );
   }
   try {
@@ -99,7 +104,7 @@ function parseJsonBody(bytes: Uint8Array): unknown {
     const reason = error instanceof Error ? error.message : 'unknown error';
     throw new Problem(
       'ERR_BAD_ARGUMENT',
-      `The transaction is not valid JSON: ${reason.slice(0, 200)}`,
+      `The ${subject} is not valid JSON: ${reason.slice(0, 200)}`,
     );
   }
 }

@@ -23,6 +23,7 @@ import type { CommonDeps } from '../common.ts';
 import { canGrowTree } from '../refusals.ts';
 import type { QuotaStatus } from '../types.ts';
 import { type ClusterQuota, findClusterQuotas, quotaUsage } from './cluster-quotas.ts';
+import { checkQueueShare } from './queue-share.ts';
 import { QuotaReserve } from './quota-reserve.ts';
 
 export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
@@ -91,6 +92,8 @@ export class Quota {
     const used = quotaUsage(state, quota);
     const margin = marginBytes(quota);
     const growth = commandGrowth(state, command);
+    const queueRefusal = growth > 0 ? checkQueueShare(state, this.#quotas, command) : null;
+    if (queueRefusal !== null) return queueRefusal;
     const limit = growth > 0 ? this.#limitFor(quota, command) : quota.quotaBytes;
     const isExcess = growth > 0 && (used >= limit || used + growth > limit + margin);
     if (isExcess && !this.#reserve.admits(state, command, used)) return this.createExceededError();

@@ -234,3 +234,27 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertname=~"DoozerJob.+",alertstate="firing"})'
         eval_time: 6m
         exp_samples: [{ labels: '{alertname="DoozerJobFailing"}', value: 1 }]
+
+  - name: a queue without workers or behind raises an alert, and a deployment beside a backlog does not
+    interval: 15s
+    input_series:
+      - { series: 'doozer_info{job="doozer",instance="a",cluster="one"}', values: 1x120 }
+      - { series: 'doozer_ready{job="doozer",instance="a"}', values: 1x120 }
+      - {
+          series: 'doozer_jobs{job="doozer",instance="a",kind="queue",state="no process"}',
+          values: 0x4 1x12 0x20 1x30 0x50,
+        }
+      - {
+          series: 'doozer_jobs{job="doozer",instance="a",kind="queue",state="behind"}',
+          values: 0x70 1x50,
+        }
+    promql_expr_test:
+      - expr: 'count by (alertname) (max_over_time(ALERTS{alertname=~"Doozer(Job|Queue).+",alertstate="firing"}[9m]))'
+        eval_time: 9m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Doozer(Job|Queue).+",alertstate="firing"})'
+        eval_time: 16m
+        exp_samples: [{ labels: '{alertname="DoozerQueueWithoutWorker"}', value: 1 }]
+      - expr: 'count by (alertname) (ALERTS{alertname=~"Doozer(Job|Queue).+",alertstate="firing"})'
+        eval_time: 25m
+        exp_samples: [{ labels: '{alertname="DoozerQueueBehind"}', value: 1 }]

@@ -86,7 +86,8 @@ export type WebListenerDeps = {
 const namesMax = 1000;
 
 /** The pages other than the tree. They cannot collide with a tree path, which never contains `$`. */
-const viewPattern = /^\/\$(?:cluster$|usage$|routes$|locks$|jobs$|leases$|services(?=\/|$))/;
+const viewPattern =
+  /^\/\$(?:cluster$|usage$|routes$|locks$|jobs$|queues$|leases$|services(?=\/|$))/;
 /** Issues the ticket for a page's stream. */
 const ticketPath = '/$ticket';
 /** `?address=` names another member or a replica. */
