@@ -73,7 +73,6 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector('.summary:has-text("1 waiting, 0 delayed, 0 running, 2 failed")');
     await expectAccessible(page);
     await expectToFit(page);
-    await page.screenshot({ path: '/tmp/around-queue.png' });
     await page.getByRole('button', { name: 'Discard all failed jobs' }).click();
     await page.click('dialog .confirm');
     await page.waitForSelector('text=This queue has no failed jobs');

@@ -57,6 +57,13 @@ export const httpRows: Record<string, Row> = {
       await visitor.http('listen', 'POST /v1/keys/orders');
     },
   },
+  'add a job over HTTP': {
+    covers: { http: 'POST:/v1/queue/PATH' },
+    run: async (visitor, name, rig) => {
+      await visitor.http('listen', `POST /v1/queue/app/${name}`, { body: '{"data":1}' });
+      await rig.operator.deleteTree(`/app/${name}`);
+    },
+  },
   'watch over HTTP': {
     covers: { http: 'GET:/v1/watch' },
     run: async (visitor, name, rig) => {

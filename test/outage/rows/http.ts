@@ -195,6 +195,13 @@ export const httpRows: Rows = {
     const ifTrue = [{ operation: 'count', path: `${directory}/new`, delta: 1 }];
     return write(tools, 'POST /v1/transaction', { body: JSON.stringify({ ifTrue }) });
   }),
+  'POST /v1/queue/PATH': writeRow(
+    (tools, { directory }) => write(tools, `POST /v1/queue${directory}`, { body: '{"data":1}' }),
+    {
+      hasHappened: async (client, { directory }) =>
+        (await client.stat(`${directory}/.queue`)) !== null,
+    },
+  ),
   'DELETE /v1/leases/ID': writeRow(
     (tools, { lease }) => write(tools, `DELETE /v1/leases/${lease}`),
     {
