@@ -251,7 +251,8 @@ export class SimCluster {
       store: backupStore,
       disk,
       options: getNodeOptions(plan),
-      ...((plan.hasExpiry || plan.workloads.some(({ kind }) => kind === 'sharer')) && {
+      ...((plan.hasExpiry ||
+        plan.workloads.some(({ kind }) => kind === 'sharer' || kind === 'queuer')) && {
         host: createHost(() =>
           Math.floor(wallStartMs + world.nowMs + this.wrongClock.getWallErrorMs(name)),
         ),

@@ -136,6 +136,18 @@ const floorsWithShards: CoverageCounts = {
   shardsTakenOver: 150,
 };
 
+/** These runs have small clusters, and no other clients. */
+const floorsWithQueues: CoverageCounts = {
+  clientsKilled: 200,
+  partitions: 200,
+  pauses: 200,
+  queueDelays: 1000,
+  queueRepeats: 200,
+  queueRetries: 1000,
+  queueRuns: 10_000,
+  wrongWallClocks: 100,
+};
+
 /** These clients replace the key takers. */
 const floorsWithExpiry: CoverageCounts = {
   keySets: 0,
@@ -191,6 +203,7 @@ export function findCoverageGaps(
     oldCopies,
     backup,
     etcd,
+    queues,
     repair,
     shards,
     expiry,
@@ -199,7 +212,7 @@ export function findCoverageGaps(
 ): string[] {
   const missed: string[] = [];
   const imageRuns = counts['images.runs'] ?? 0;
-  const usual = etcd ? floorsWithEtcd : coverageMinimums;
+  const usual = queues ? floorsWithQueues : etcd ? floorsWithEtcd : coverageMinimums;
   const floors = supervised ? floorsWithSupervisor : repair ? floorsWithRepair : usual;
   for (const [name, floor] of Object.entries({
     ...floors,

@@ -281,6 +281,28 @@ export type ShardRun = {
   endedAtMs: number | null;
 };
 
+/** One call of `Queue.add`. The job's data is its index in `queuedJobs`. */
+export type QueuedJob = {
+  readonly group: string | undefined;
+  readonly delayMs: number;
+  readonly calledAtMs: number;
+  /** `null` unless it was acknowledged. */
+  addedAtMs: number | null;
+  isRefused: boolean;
+  readonly runs: QueueRun[];
+};
+
+export type QueueRun = {
+  /** The call of `work`, and whether it has warned that it could not store its results. */
+  readonly call: { readonly hasLeftUnconfirmed: boolean };
+  readonly path: string;
+  readonly token: number;
+  readonly startedAtMs: number;
+  abortedAtMs: number | null;
+  endedAtMs: number | null;
+  hasFailed: boolean;
+};
+
 /** One call of the task of a schedule. */
 export type ScheduleRun = {
   readonly dueMs: number;
@@ -313,6 +335,8 @@ export class ClientHistory {
   readonly shardRuns: ShardRun[] = [];
   readonly sharerNames = new Map<SimProcess, string>();
   readonly scheduleRuns: ScheduleRun[] = [];
+  readonly queuedJobs: QueuedJob[] = [];
+  queueTerms = { isInSequence: false, mayHaveWrongClock: false };
   readonly settledJobs = new Set<string>();
   readonly issuedKeys = new IssuedKeys();
   /** The bodies of the run driver's writes that a node reported as having no effect. */

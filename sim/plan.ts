@@ -130,6 +130,8 @@ export type PlanFeatures = {
   readonly members?: boolean;
   /** Adds workers that share a job. */
   readonly shards?: boolean;
+  /** Replaces the clients with the workers of a queue. One of them, or one node, may have a wrong clock. */
+  readonly queues?: boolean;
   /** Adds clients that write files with a time to live, downtime and wrong clocks. Half of these runs start before `finish-upgrade`. */
   readonly expiry?: boolean;
 };
@@ -158,11 +160,12 @@ export function drawPlan(
     etcd = false,
     members = false,
     shards = false,
+    queues = false,
     expiry = false,
   }: PlanFeatures = {},
 ): Plan {
   const prng = createPrng(seed);
-  const shape = drawShape(prng, seed);
+  const shape = queues ? toQueueShape(drawShape(prng, seed)) : drawShape(prng, seed);
   const steps = [
     ...drawSteps(prng, shape),
     ...drawMoves(seed, shape),
@@ -172,18 +175,20 @@ export function drawPlan(
     ...drawValueFaults(seed, shape),
     ...drawDirectoryQuotas(seed, shape),
     ...(expiry ? [...drawUpgrade(seed, shape), ...drawDowntime(seed, shape)] : []),
+    ...(queues && seed % 3 === 2 ? drawDowntime(seed, shape) : []),
   ];
-  const workloads = [
+  const usualWorkloads = [
     ...drawWorkloads(prng, shape),
     ...drawLockers(seed, shape),
     ...(expiry ? drawExpiringWriters(seed, shape) : drawKeyTakers(seed, shape)),
     ...(shards ? drawSharers(seed, shape) : []),
   ];
+  const workloads = queues ? drawQueuers(seed, shape) : usualWorkloads;
   const native = { seed, shape, steps, workloads, ...(expiry && { hasExpiry: true }) };
   const plan = etcd ? withEtcd(native) : native;
   if (backup) return withLoss(plan);
   if (oldCopies) return withOldCopies(plan);
-  const hasReplicas = replicas || seed % 4 === 0;
+  const hasReplicas = replicas || (seed % 4 === 0 && !queues);
   return {
     ...plan,
     ...(hasReplicas && { replicas: drawReplicaPlan(seed, shape.lengthMs) }),
@@ -217,6 +222,13 @@ function drawShape(prng: Prng, seed: number): RunShape {
     halfCut: oneIn(8),
   };
 }
+
+/** A queue is the work of its clients, so a small cluster leaves most of a run's time to them. */
+const toQueueShape = (shape: RunShape): RunShape => ({
+  ...shape,
+  ...{ voters: shape.voters === 3 ? 3 : 1, spares: 0, bad: null, halfCut: false },
+  ...{ timing: coarse, silenceMs: 0, smallLogs: false, values: null, lengthMs: 4000 },
+});
 
 /** Returns sizes at which a run's few small values are evicted and cleaned, for half of the seeds. */
 function drawValueOptions(seed: number): ValueOptions | null {
@@ -469,6 +481,20 @@ function drawLockers(seed: number, shape: RunShape): WorkloadPlan[] {
     seed: below(2 ** 30),
     tasks: [],
     killedAfterMs: below(6) === 0 ? below(shape.lengthMs) : null,
+    waitMaxMs: 5500,
+    sessionLengthMs: [1500, 30_000, 30_000, null][below(4)] ?? null,
+  }));
+}
+
+/** The second survives, so that the queue can become empty. */
+function drawQueuers(seed: number, shape: RunShape): WorkloadPlan[] {
+  const { below } = createPrng(seed ^ 0x90e0e5);
+  return Array.from({ length: 2 + below(2) }, (_, i) => ({
+    name: `q${i}`,
+    kind: 'queuer',
+    seed: below(2 ** 30),
+    tasks: [],
+    killedAfterMs: i !== 1 && below(2) === 0 ? below(shape.lengthMs) : null,
     waitMaxMs: 5500,
     sessionLengthMs: [1500, 30_000, 30_000, null][below(4)] ?? null,
   }));

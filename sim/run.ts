@@ -51,7 +51,13 @@ const replicaMs = 2750;
 /** The elections allowed while some nodes are partly partitioned and there are no other faults. */
 const electionsMax = 2;
 /** The kinds of client that may be killed. The final checks need the others. */
-const mayDie: ReadonlySet<WorkloadKind> = new Set(['library', 'caller', 'locker', 'sharer']);
+const mayDie: ReadonlySet<WorkloadKind> = new Set([
+  'library',
+  'caller',
+  'locker',
+  'sharer',
+  'queuer',
+]);
 
 /**
  * One simulated run, in two phases. First, any fault may occur and the safety rules must hold. Then

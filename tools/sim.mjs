@@ -19,6 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --old-copies   roll machines back to outdated copies of their data directories
   --replicas     add replicas to every run (default: every fourth run)
   --shards       add workers that share jobs and a schedule
+  --queues       replace the clients with the workers of a queue, also with a wrong clock
   --expiry       add clients that write files with a time to live, also across downtime, wrong clocks and finish-upgrade
   --backup       take a backup, lose all machines, and restore each cluster from it; half of
                  the seeds are those of --images
@@ -48,6 +49,7 @@ const { values: options } = parseArgs({
     images: { type: 'boolean', default: false },
     replicas: { type: 'boolean', default: false },
     shards: { type: 'boolean', default: false },
+    queues: { type: 'boolean', default: false },
     expiry: { type: 'boolean', default: false },
     etcd: { type: 'boolean', default: false },
     members: { type: 'boolean', default: false },
@@ -72,6 +74,7 @@ const wanted = {
   images: options.images,
   replicas: options.replicas,
   shards: options.shards,
+  queues: options.queues,
   expiry: options.expiry,
   etcd: options.etcd || options.members,
   members: options.members,
@@ -219,7 +222,7 @@ function report(sim, state) {
   }
   for (const spot of blind) console.error(`coverage too low: ${spot}`);
   for (const { seed, message } of state.failures.slice(0, 20)) {
-    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.shards ? ' --shards' : ''}${wanted.expiry ? ' --expiry' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${alone ? ` --${alone}` : ''}`;
+    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.shards ? ' --shards' : ''}${wanted.queues ? ' --queues' : ''}${wanted.expiry ? ' --expiry' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${alone ? ` --${alone}` : ''}`;
     console.error(`npm run sim -- --seed ${seed}${also}   # ${message.split('\n')[0]}`);
   }
   return state.failures.length > 0 || blind.length > 0 ? 1 : 0;

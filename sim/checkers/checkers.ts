@@ -29,6 +29,7 @@ import { ReferenceModel } from './naive/model.ts';
 import type { NaiveTree } from './naive/tree.ts';
 import type { LogCopy, NodeModel } from './node-log.ts';
 import { OutcomeChecker } from './outcomes.ts';
+import { checkQueue } from './queue.ts';
 import { ReplicaChecker } from './replicas.ts';
 import { checkSchedule } from './schedule.ts';
 import { findMembershipEntry, formatPosition } from './seen-entries.ts';
@@ -335,6 +336,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     checkFencing(history, tree, counts);
     checkShards(history, tree, this.#leaseChecker.expiredAtMs, counts);
     checkSchedule(history, tree, this.#leaseChecker.expiredAtMs, counts);
+    checkQueue(history, tree, this.#leaseChecker.expiredAtMs, counts);
     this.streamChecker.check(tree, getEntryEndRevision);
     etcdChecker.finish(this.#deps.getClockBounds());
     return {

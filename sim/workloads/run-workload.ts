@@ -11,6 +11,7 @@ import { followByWait, runDoozerTasks } from './doozer.ts';
 import { runTasks } from './library.ts';
 import { runLocker } from './locker.ts';
 import { namedJob, recountedJob, sharedJob } from './locks.ts';
+import { drawQueueCalendar, runQueuer } from './queuer.ts';
 import { Requester } from './requester.ts';
 import { drawCalendar, runScheduler } from './scheduler.ts';
 import { runSharer } from './sharer.ts';
@@ -65,6 +66,14 @@ export async function runWorkload(
         runSharer(workload, createClient('r'), recountedJob),
         runScheduler(workload, createClient('s')),
       ]);
+      return endWorkload(cluster, process);
+    }
+    case 'queuer': {
+      const deps = { calendar: drawQueueCalendar(workload) };
+      const options = { sessionLengthMs, requestTimeoutMs: waitMaxMs };
+      await runQueuer(workload, (part) =>
+        cluster.createClient(process, name + part, options, deps),
+      );
       return endWorkload(cluster, process);
     }
     case 'follower':

@@ -81,6 +81,7 @@ export type WorkloadKind =
   | 'follower'
   | 'locker'
   | 'sharer'
+  | 'queuer'
   | 'etcdKv'
   | 'etcdLeases'
   | 'etcdWatcher';

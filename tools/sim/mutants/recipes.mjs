@@ -140,6 +140,49 @@ export const recipes = [
     edits: [['this.#runner.options.signal?.aborted === true ||', '']],
   },
   {
+    id: 'queue-loses-failed-job',
+    bug: 'a failed attempt deletes its job, and stores no retry',
+    wanted: { queues: true },
+    file: 'src/client/jobs/queue/endings.ts',
+    edits: [
+      [
+        'create(toQueuePath(path, part, name), rewrite(job, record, room))',
+        '...freeId(work, record.jobId)',
+      ],
+    ],
+  },
+  {
+    id: 'queue-loses-suspect',
+    bug: 'the dispatcher takes the jobs of a lost worker for done',
+    wanted: { queues: true },
+    file: 'src/client/jobs/queue/endings.ts',
+    edits: [
+      [
+        'endAsReturned(work, job, toSuspectName(job.name))',
+        'endAsDone(work, job, parseJob(job)?.jobId)',
+      ],
+    ],
+  },
+  {
+    id: 'queue-exceeds-group',
+    bug: "a new dispatcher does not count its predecessor's claims towards the limits of groups",
+    wanted: { queues: true },
+    file: 'src/client/jobs/queue/dispatcher.ts',
+    edits: [
+      [
+        'for (const file of files.flat()) this.#note(file, true);',
+        'for (const file of files.flat()) this.#note(file, true); this.#runningByGroup.clear();',
+      ],
+    ],
+  },
+  {
+    id: 'queue-trusts-own-clock',
+    bug: "a dispatcher does not check a due time against the node's clock",
+    wanted: { queues: true },
+    file: 'src/client/jobs/queue/time.ts',
+    edits: [['slowMs: Math.min(localMs, minMs)', 'slowMs: localMs']],
+  },
+  {
     id: 'lock-next-is-first',
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
