@@ -169,7 +169,7 @@ export class Dispatcher {
   #sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
-        this.#wake = null;
+        if (this.#wake === wake) this.#wake = null;
         timer?.cancel();
         resolve();
       };
