@@ -74,6 +74,18 @@ it('adds a job with the writes of a transaction, in any namespace', async () => 
   expect(scene.runs).toEqual(['a']);
 });
 
+it('cancels only the add whose signal is aborted', async () => {
+  const results = await Promise.allSettled(
+    [{}, { signal: AbortSignal.abort() }, {}].map((options, i) => scene.queue.add(i, options)),
+  );
+  expect(results.map((result) => result.value ?? result.reason.code)).toEqual([
+    true,
+    'ERR_CANCELLED',
+    true,
+  ]);
+  expect(scene.files('ready')).toHaveLength(2);
+});
+
 it('lets a drain wait for an add', async () => {
   void scene.queue.add(1);
   await scene.client.close({ drain: true });

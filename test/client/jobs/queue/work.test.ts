@@ -1,4 +1,5 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
 import { RetryLaterError, UnrecoverableError } from '../../../../src/client/index.ts';
 import { pause, waitForAbort } from '../../../../src/io/async/index.ts';
 import { outcomeOf } from '../../world.ts';
@@ -276,6 +277,31 @@ describe('crashes', () => {
     expect(scene.runs).toEqual(['a', 'b', 'a', 'c', 'd', 'e']);
   });
 
+  it('continues without a dispatcher whose jobs still have their lease', async () => {
+    const first = scene.work(hang, { concurrency: 8 });
+    await scene.queue.add('a');
+    await scene.settle();
+    scene.work();
+    await scene.settle();
+    first.machine.isCut = true;
+    scene.world.cluster.delete(scene.files('dispatcher')[0].path);
+    await scene.addAll(['b', 'c']);
+    await scene.settle();
+    expect([scene.runs, scene.files('claims').length]).toEqual([['a', 'b', 'c'], 1]);
+  });
+
+  it('runs the suspects of two queues in turn', async () => {
+    const { client } = scene.connect();
+    for (const path of ['/q', '/r']) {
+      scene.world.cluster.set(`${path}/.queue/ready/~0000000000000001,alone`, '{"data":1}');
+      void client.queue(path).work(() => scene.runs.push(path) && sleep(1000));
+    }
+    await scene.advance(500);
+    expect(scene.runs).toHaveLength(1);
+    await scene.advance(1000);
+    expect(scene.runs).toHaveLength(2);
+  });
+
   it('names a blocked event loop, and gives up on the job that blocks it', async () => {
     await scene.queue.add('a');
     scene.work(({ signal }) => scene.world.clock.jump(11_000) ?? signal);
@@ -318,6 +344,21 @@ describe('groups', () => {
       10_000,
       10_000,
       [],
+    ]);
+  });
+
+  it('serves the groups beyond the limit later', async () => {
+    const { queueGroupsMax } = limits;
+    onTestFinished(() => void Object.assign(limits, { queueGroupsMax }));
+    Object.assign(limits, { queueGroupsMax: 3 });
+    await scene.addAll([...'aabbccddee'], byLetter);
+    scene.work(() => sleep(100));
+    await scene.advance(500, 100);
+    await scene.addAll([...'fghij'], byLetter);
+    await scene.advance(1500, 100);
+    expect([scene.runs.slice(0, 6).join(''), scene.runs.toSorted().join('')]).toEqual([
+      expect.not.stringMatching(/[e-j]/),
+      'aabbccddeefghij',
     ]);
   });
 
