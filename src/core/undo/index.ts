@@ -38,7 +38,12 @@ export {
   UndoPlan,
   type Version,
 } from './plan.ts';
-export { isInUnnamedQueue, isNamedWrite, isOmittedQueueWrite } from './queue-writes.ts';
+export {
+  isInUnnamedQueue,
+  isNamedWrite,
+  isOmittedQueueWrite,
+  isRevertibleQueueWrite,
+} from './queue-writes.ts';
 export {
   isOperatorWrite,
   isOperatorWriteOfExpiringFile,

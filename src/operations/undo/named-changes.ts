@@ -42,7 +42,7 @@ export async function listNamedChanges(
     const id = sender?.tag;
     const isSelected = selection.matches(path) || selection.words.includes('/');
     if (typeof id !== 'string' || by === null || !isSelected) continue;
-    if (isUndoable(record) && selection.isListed(path)) log.add(record);
+    if (isUndoable(record) && selection.isListed(path) && !selection.omits(record)) log.add(record);
     if (changeById.has(id)) continue;
     const facts = { id, by, firstRevision: revision };
     changeById.set(id, { ...readIntent(sender), ...facts, logged: null, undoes: null });

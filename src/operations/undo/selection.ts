@@ -10,7 +10,7 @@ import {
 } from '../../core/paths/index.ts';
 import {
   isInUnnamedQueue,
-  isNamedWrite,
+  isRevertibleQueueWrite,
   isSupervisorRecord,
   type WriteRecord,
 } from '../../core/undo/index.ts';
@@ -40,7 +40,7 @@ export type Selection = {
   readonly isListed: (path: string) => boolean;
   /** True for a file of a queue, unless an argument at or below that queue selects it. */
   readonly protectsQueueFile: (path: string) => boolean;
-  /** True for a write that the undo passes over, because a queue has made it by itself. */
+  /** True for a write that the undo passes over, because it belongs to the work of a queue. */
   readonly omits: (record: WriteRecord) => boolean;
   /** The arguments that an empty variable may have shortened. */
   readonly pathsWithEmptyName: readonly string[];
@@ -84,7 +84,7 @@ export function combineArguments(
     isListed: (path) => matches(path) && !isProtected(path),
     protectsQueueFile,
     omits: (record) =>
-      isClaim(record.path) || (!isNamedWrite(record) && protectsQueueFile(record.path)),
+      isClaim(record.path) || (!isRevertibleQueueWrite(record) && protectsQueueFile(record.path)),
     pathsWithEmptyName: paths.filter((path) => path !== '/' && path.endsWith('/')),
     enclosingGlob: `${commonPrefix.slice(0, limits.pathBytesMax - 2)}**`,
     words: given.flatMap(({ words }) => words),

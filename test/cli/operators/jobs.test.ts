@@ -46,6 +46,25 @@ it('exports their totals and their states as metrics', async () => {
   expect(text).toMatch(/\ndoozer_job_last_success_timestamp_seconds{path="\/jobs\/waiting"} \d+/);
 });
 
+it('does not claim that a manual run which was given up had no effect', async () => {
+  const [stop, release] = [new AbortController(), Promise.withResolvers()];
+  const running = client().schedule('/slow', '0 3 29 2 *', () => release.promise, {
+    signal: stop.signal,
+  });
+  await expect.poll(async () => (await client().job('/slow').status())?.processes.length).toBe(1);
+  const cancel = new AbortController();
+  const outcome = client()
+    .job('/slow')
+    .trigger({ signal: cancel.signal })
+    .catch((error) => error);
+  await expect.poll(async () => (await client().job('/slow').status()).state).toBe('running');
+  cancel.abort();
+  expect(await outcome).toMatchObject({ code: 'ERR_CANCELLED', effect: 'unknown' });
+  release.resolve(null);
+  stop.abort();
+  await running;
+});
+
 it('runs a schedule by hand, and removes it once it has stopped', async () => {
   const stop = new AbortController();
   let count = 0;

@@ -137,10 +137,13 @@ it('refuses a missing selection, a missing queue, and the removal of a queue in 
   const job = await fail({});
   for (const line of [`discard ${path}`, `retry ${path} 1 --all`, 'failed /none', `remove ${path}`])
     expect([line, (await run(`jobs ${line}`)).status]).toEqual([line, 2]);
+  for (const line of ['failed /none', 'retry /none --all', 'run /none'])
+    expect((await run(`jobs ${line}`)).errors).toContain('there is no such');
   await expect(client().job(path).removeFailed(undefined)).rejects.toThrow(TypeError);
   await expect(client().job(path).remove()).rejects.toThrow('the queue has 1 job');
 
   await queue.finish(job);
+  await client().set(`${path}/.queue/ids/left`, '');
   const lease = await queue.startWorker('w');
   await expect(client().job(path).remove()).rejects.toThrow('take the queue out');
   await lease.release();

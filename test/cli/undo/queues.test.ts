@@ -77,3 +77,11 @@ it("lists an operator's changes to a queue, and its work only under its own path
   });
   expect(changes).toEqual([]);
 });
+
+it('does not make a job fail again that has finished after its retry', async () => {
+  await queue.add({ data: 1, attempts: 1, error: 'no' }, 'failed/~');
+  await run(`jobs retry ${shop}/hooks --all`);
+  await queue.finish((await queue.list('ready')).at(-1));
+  expect((await run(`undo ${shop} --to ${revision} --yes`)).errors).toContain('0 to restore');
+  expect(await queue.list('failed')).toEqual([]);
+});

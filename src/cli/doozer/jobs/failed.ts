@@ -8,7 +8,7 @@ import { formatTable } from '../../kit/output/table.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { Action, CommandContext } from '../subcommand.ts';
 import { toTime } from './format.ts';
-import { parseJobPath } from './jobs.ts';
+import { explainAbsence, parseJobPath } from './jobs.ts';
 
 type Options = { readonly all?: boolean };
 
@@ -18,11 +18,16 @@ export const listFailed: Action = async ({ connect, isJson, print, printNotice }
   const path = parseJobPath(given);
   const jobs = (await connect()).job(path).listFailed(isJson ? {} : { limit: tableRowsMax + 1 });
   const rows: string[][] = [];
-  for await (const { data, failedMs, isDamaged, ...job } of jobs) {
-    const failed = toTime(failedMs);
-    const { attempts, error, group, id } = job;
-    if (isJson) await print('', { ...job, failed, damaged: isDamaged, data: data as Json });
-    else rows.push([id, failed ?? '-', String(attempts), truncateForMessage(group ?? '-'), error]);
+  try {
+    for await (const { data, failedMs, isDamaged, ...job } of jobs) {
+      const failed = toTime(failedMs);
+      const { attempts, error, group, id } = job;
+      if (isJson) await print('', { ...job, failed, damaged: isDamaged, data: data as Json });
+      else
+        rows.push([id, failed ?? '-', String(attempts), truncateForMessage(group ?? '-'), error]);
+    }
+  } catch (error) {
+    explainAbsence(error);
   }
   if (isJson) return status.done;
   const table = [['ID', 'FAILED', 'ATTEMPTS', 'GROUP', 'ERROR'], ...rows.slice(0, tableRowsMax)];
@@ -35,14 +40,17 @@ export const listFailed: Action = async ({ connect, isJson, print, printNotice }
 
 export const retryFailed: Action<Options> = async (context, [given = '', ...ids]) => {
   const [path, selected] = [parseJobPath(given), select(context, ids)];
-  const result = await (await context.connect()).job(path).retryFailed(selected);
+  const result = await (await context.connect())
+    .job(path)
+    .retryFailed(selected)
+    .catch(explainAbsence);
   return report(context, 'retried', result);
 };
 
 export const discardFailed: Action<Options> = async (context, [given = '', ...ids]) => {
   const [path, selected] = [parseJobPath(given), select(context, ids)];
   const client = await context.connect();
-  const result = await client.job(path).removeFailed(selected);
+  const result = await client.job(path).removeFailed(selected).catch(explainAbsence);
   const exitStatus = await report(context, 'discarded', result);
   const change = client.admin.getChangeId();
   if (result.count > 0 && change !== null)

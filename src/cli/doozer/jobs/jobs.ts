@@ -1,7 +1,7 @@
 import { ClusterError, escapeControls, truncateForMessage } from '../../../base/index.ts';
 import { parsePath, pathSyntaxHint } from '../../../core/paths/index.ts';
 import { findJobs } from '../../../operations/locks/jobs.ts';
-import { status } from '../../kit/output/cli-error.ts';
+import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { Action } from '../subcommand.ts';
 import { describeResult, formatJobs, toResultJson, toStatusJson } from './format.ts';
 
@@ -22,7 +22,10 @@ export const listJobs: Action = async ({ connect, isJson, print, printNotice }, 
 
 export const runJob: Action = async ({ connect, print, timeoutMs }, [given = '']) => {
   const path = parseJobPath(given);
-  const result = await (await connect()).job(path).trigger(timeoutMs === 0 ? {} : { timeoutMs });
+  const result = await (await connect())
+    .job(path)
+    .trigger(timeoutMs === 0 ? {} : { timeoutMs })
+    .catch(explainAbsence);
   const outcome = result.error === null ? 'succeeded' : 'failed';
   await print(
     `${escapeControls(`${path} ${outcome} at ${describeResult(result)}`)}\n`,
@@ -38,6 +41,13 @@ export const removeJob: Action = async ({ connect, isJson, print, printNotice },
   else printNotice(`doozer: there is no job at ${path}; "doozer jobs" lists them`);
   return removed ? status.done : status.not;
 };
+
+/** In a pipe, this error would be printed as a bare NOENT. */
+export function explainAbsence(error: unknown): never {
+  if (error instanceof ClusterError && error.code === 'ERR_NO_ENTRY')
+    throw new CliError(`Error: ${error.message}`);
+  throw error;
+}
 
 /** @throws ERR_BAD_PATH */
 export function parseJobPath(text: string): string {

@@ -1,5 +1,5 @@
 // Implements `Namespace.job`.
-import { ClusterError } from '../../../base/index.ts';
+import { ClusterError, getErrorCode, limits, rethrowAsPartial } from '../../../base/index.ts';
 import {
   countQueuedJobs,
   type FoundJob,
@@ -96,9 +96,17 @@ export function openJob(deps: JobDeps, path: string, givenPath: string): Job {
     },
     trigger: async (options = {}) => {
       const action = `Cannot run the job "${path}"`;
+      let isRequested = false;
       return withTimeout(deps.clock, action, captureOptions(options, callRules), async (bounds) => {
         checkTriggerable(action, (await findJob(deps, path, bounds))?.status);
+        isRequested = true;
         return requestRun(deps, action, path, bounds);
+      }).catch((error: unknown) => {
+        // A run that has started continues.
+        const code = getErrorCode(error);
+        if (isRequested && (code === 'ERR_TIMEOUT' || code === 'ERR_CANCELLED'))
+          rethrowAsPartial(error);
+        throw error;
       });
     },
     remove: async (options = {}) => remove(deps, path, captureOptions(options, callRules)),
@@ -170,11 +178,15 @@ async function remove(deps: JobDeps, path: string, options: CallOptions): Promis
     if (refusal !== null || record === null)
       throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot remove the job "${path}": ${refusal}`);
     const compares = [when.changed(record.path, '=', record.revision)];
-    const { succeeded } = await deps.client.transact(
-      { compares, ifTrue: [del(record.path)] },
-      options,
-    );
-    if (succeeded) return true;
+    // A job that was damaged, or deleted by hand, leaves its id behind.
+    const limit = limits.transactionOperationsMax - compares.length;
+    const ids = status.queue
+      ? await createJobSource(deps.client, options).list(toQueuePath(path, 'ids'), undefined, limit)
+      : [];
+    const paths = ids.length > 0 ? ids.map((id) => toQueuePath(path, 'ids', id)) : [record.path];
+    const ifTrue = paths.map((one) => del(one));
+    const { succeeded } = await deps.client.transact({ compares, ifTrue }, options);
+    if (succeeded && ids.length === 0) return true;
   }
 }
 
