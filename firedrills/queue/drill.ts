@@ -15,6 +15,7 @@ export const drillPlan: DrillPlan = {
 
 const { groupConcurrency, lengthMs } = workOptions;
 const delayMs = 1000;
+const pollMs = 500;
 
 /** The earliest start of each accepted job, by id. */
 type Accepted = Map<number, number>;
@@ -35,7 +36,7 @@ export async function drill(
     for (const node of nodes) campaign.start(node);
   };
   const events: Record<string, () => Promise<unknown>> = {
-    'no fault': () => until('a job to start', 60_000, () => workers.runs[0] ?? null),
+    'no fault': () => pause(2000),
     'a rolling deployment': async () => {
       for (const worker of [...workers.fleet]) await workers.stop(worker);
     },
@@ -62,18 +63,22 @@ export async function drill(
     },
     'a job that kills its workers': async () => {
       await client.queue<DrillJob>(queuePath).add({ id: 0, fault: 'kills' });
-      await until('that job to fail', 2 * minuteMs, async () =>
-        (await countFailed(client)) > 0 ? true : null,
-      );
+      const hasFailed = async (): Promise<true | null> => (await countFailed(client)) > 0 || null;
+      await until('that job to fail', 2 * minuteMs, hasFailed, pollMs);
     },
   };
+  const job = client.job(queuePath);
+  const isReady = async (): Promise<true | null> =>
+    (await job.status())?.processes?.length === workers.fleet.size || null;
+  await until('the workers to start', minuteMs, isReady, pollMs);
   for (const [title, inject] of Object.entries(events)) {
     const injecting = inject().then(() => pause(1000));
     const accepted = await produce(client, () => ++lastId, injecting);
-    await until(`the jobs to run after ${title}`, 2 * minuteMs, async () => {
+    const haveRun = async (): Promise<true | null> => {
       const done = new Set(await client.list('/done').toArray());
-      return accepted.keys().every((id) => done.has(String(id))) ? true : null;
-    });
+      return accepted.keys().every((id) => done.has(String(id))) || null;
+    };
+    await until(`the jobs to run after ${title}`, minuteMs, haveRun, pollMs);
     const repeatCount = check(accepted, workers.runs);
     reporter.result(
       `${title}: ${accepted.size} jobs accepted, all of them run; ${repeatCount} repeated without a failure`,
@@ -98,7 +103,7 @@ async function produce(
   const accepted: Accepted = new Map();
   const adds: Promise<unknown>[] = [];
   const ended = event.then(() => true);
-  while (!(await Promise.race([ended, pause(25)]))) {
+  while (!(await Promise.race([ended, pause(50)]))) {
     const id = takeId();
     const options = { group: toGroup(id), delayMs: id % 10 === 0 ? delayMs : 0 };
     const dueMs = monotonicMs() + options.delayMs;

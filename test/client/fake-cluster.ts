@@ -28,6 +28,8 @@ import { FakeNode } from './fake-node.ts';
 export class FakeCluster {
   state: TreeState = { ...emptyTree(), behaviourVersion: newestVersion };
   readonly events: NativeEvent[] = [];
+  /** The last revision of each event's command. Watches report it only if this is set. */
+  entryEnds: number[] | null = null;
   readonly nodes: FakeNode[] = [];
   name = 'local';
   id = 'A'.repeat(16);
@@ -80,7 +82,10 @@ export class FakeCluster {
     const index = logIndex(this.state.appliedIndex + 1);
     const applied = apply(this.state, { index, term: term(1), time: noTime, body });
     this.state = applied.state;
-    for (const event of applied.events) this.events.push(toNativeEvent(event, true));
+    for (const event of applied.events) {
+      this.events.push(toNativeEvent(event, true));
+      if (this.entryEnds) this.entryEnds[event.revision] = applied.events.at(-1).revision;
+    }
     this.#states[this.revision] = this.state;
     for (const node of this.nodes) node.deliverEvents();
     return must(applied.reply, 'a command has a reply');

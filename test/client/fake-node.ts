@@ -225,7 +225,9 @@ export class FakeSession {
         watch.credits -= 1;
       }
       if (events.length === 0 && !reportsProgress) continue;
-      this.send({ kind: 'events', tag: watch.tag, progress: revision(watch.next - 1), events });
+      const entryEnds = cluster.entryEnds && events.map((one) => cluster.entryEnds[one.revision]);
+      const reply = { tag: watch.tag, progress: revision(watch.next - 1), events };
+      this.send({ kind: 'events', ...reply, ...(entryEnds && { entryEnds }) });
     }
   }
 

@@ -110,7 +110,7 @@ export class LockHolders {
       const timer = this.#clock.after(patienceMs, () => {
         const paths = [...this.#running].map(({ entry }) => `"${entry.path}"`).join(', ');
         warn(
-          `close() has waited ${patienceMs} ms for the functions that hold ${paths}; they must return when their signal, which is "lost" for a lock, is aborted. close({ force: true }) releases the locks at once`,
+          `close() has waited ${patienceMs} ms for the functions that hold ${paths}; they must return when their signal, which is "lost" for a lock, is aborted, and a queue's jobs must finish. close({ force: true }) releases the locks at once`,
         );
       });
       this.#onStopped = () => {

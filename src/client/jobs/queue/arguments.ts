@@ -75,7 +75,7 @@ export const isDelay = (ms: unknown): ms is number =>
 export function parseDelay({ delay, delayMs }: Pick<AddOptions, 'delay' | 'delayMs'>): number {
   if (delay !== undefined && delayMs !== undefined)
     throw new TypeError('Pass only one of "delay", "delayMs"');
-  const given: unknown = delay ?? delayMs ?? 0;
+  const given: unknown = delay === undefined ? (delayMs ?? 0) : delay;
   const shown = typeof given === 'string' ? `"${truncateForMessage(given)}"` : String(given);
   const ms = delay === undefined ? given : typeof delay === 'string' && parseLongDuration(delay);
   if (typeof ms !== 'number' || Number.isNaN(ms))
@@ -113,15 +113,22 @@ export function toJson(action: string, data: unknown): string {
   throw new TypeError(`${action}: its data is undefined; pass null for a job without data`);
 }
 
-function rejectLossy(key: string, value: unknown): unknown {
-  const type = typeof value;
-  if (type === 'string' || type === 'boolean' || (value ?? null) === null) return value;
-  if (type === 'number' ? Number.isFinite(value) : Array.isArray(value)) return value;
-  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (tag === 'Object') return value;
+function rejectLossy(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const what = describeLoss(this[key], value, Array.isArray(this));
+  if (what === null) return value;
   const where = key === '' ? 'it' : `"${truncateForMessage(key)}"`;
-  const what = type === 'number' ? String(value) : `of type ${tag}`;
   throw new TypeError(
     `${where} is ${what}; convert it to a string, a finite number, an array or a plain object`,
   );
+}
+
+/** `value` is what the `toJSON` of `original` has returned. */
+function describeLoss(original: unknown, value: unknown, isElement: boolean): string | null {
+  if (ArrayBuffer.isView(original)) return 'binary';
+  if (value === undefined) return isElement ? 'undefined' : null;
+  if (value === null) return original instanceof Date ? 'an invalid date' : null;
+  if (typeof value === 'number') return Number.isFinite(value) ? null : String(value);
+  if (typeof value === 'string' || typeof value === 'boolean') return null;
+  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  return tag === 'Object' || tag === 'Array' ? null : `of type ${tag}`;
 }

@@ -14,6 +14,7 @@ import { Backlog } from './backlog.ts';
 import { type KnownClaim, Ledger, readClaimedJobs, toKnownClaim } from './claims.ts';
 import { Delays } from './delays.ts';
 import { endAsLost, toGroup } from './endings.ts';
+import { freeOrphanedIds, hasSurplusIds, mayOrphanId } from './orphaned-ids.ts';
 import { listNames, toBaseName, type Work } from './site.ts';
 import type { QueueTime } from './time.ts';
 
@@ -71,6 +72,8 @@ export class Dispatcher {
   #mayHaveOrphans = true;
   #isReclaiming = false;
   #isPromoting = false;
+  #mayHaveOrphanedIds = false;
+  #isFreeingIds = false;
   #failure: { readonly error: unknown } | null = null;
   /** Set while the main loop sleeps. */
   #wake: (() => void) | null = null;
@@ -84,7 +87,7 @@ export class Dispatcher {
       site: work,
       isClaimed: (name) => this.#claimed.has(name),
       mayStart: (group) =>
-        group === '' ||
+        (group === '' && !work.settings.inSequence) ||
         (this.#runningByGroup.of(group) < this.#groupConcurrency && !this.#heldByGroup.has(group)),
       onDamaged: (name) => this.#delays.noteDamaged('ready', name),
     });
@@ -130,6 +133,7 @@ export class Dispatcher {
     ]);
     for (const name of held) this.#noteHeld(name, 1);
     for (const file of files.flat()) this.#note(file, true);
+    this.#mayHaveOrphanedIds = await hasSurplusIds(this.#work, revision);
     this.#revision = revision;
   }
 
@@ -139,6 +143,7 @@ export class Dispatcher {
     for await (const events of client.watchTransactions(toQueuePath(path, '**'), bounds))
       this.#post(() => {
         for (const event of events) this.#note(event, event.kind === 'set');
+        this.#mayHaveOrphanedIds ||= mayOrphanId(events);
         this.#revision = events.at(-1)?.revision ?? this.#revision;
       });
   }
@@ -156,6 +161,7 @@ export class Dispatcher {
     const leftMs = nextMs - this.#time.read().slowMs;
     if (leftMs <= 0 && !this.#isPromoting) this.#promote();
     if (this.#mayHaveOrphans && !this.#isReclaiming) this.#reclaim();
+    if (this.#mayHaveOrphanedIds && !this.#isFreeingIds) this.#freeIds();
     const room = this.#backlog.hasWork
       ? this.#listRooms().reduce((sum, { count }) => sum + count, 0)
       : 0;
@@ -365,6 +371,14 @@ export class Dispatcher {
       this.#isPromoting = false;
     };
     this.#delays.advance(this.#revision).then(() => this.#post(onDone), this.#fail);
+  }
+
+  #freeIds(): void {
+    [this.#mayHaveOrphanedIds, this.#isFreeingIds] = [false, true];
+    const onDone = (): void => {
+      this.#isFreeingIds = false;
+    };
+    freeOrphanedIds(this.#work, this.#ended.signal).then(() => this.#post(onDone), this.#fail);
   }
 
   /** Takes the jobs back from the workers that are gone. */

@@ -89,7 +89,7 @@ export function endAsFailed(
   // The jitter spreads the retries of jobs that have failed together.
   const delayMs = Math.ceil(ownDelay ?? leastMs * (1 + deps.prng.below(250) / 1000));
   const group = toGroup(job.name);
-  const part = settings.inSequence && group !== '' ? 'held' : 'delayed';
+  const part = settings.inSequence ? 'held' : 'delayed';
   const ending: Ending = (room) => {
     const name = toDelayedPrefix({ group, delayMs, dueMs: deps.calendar.nowMs() + delayMs });
     return [remove(work, job), create(toQueuePath(path, part, name), rewrite(job, record, room))];

@@ -17,6 +17,8 @@ export class Producer {
   readonly #action: string;
   readonly #marker: Operation;
   readonly #pending: PendingAdd[] = [];
+  /** Set while a batch is out that one `jobId` may fail. Its jobs are then sent again, and later ones must not overtake them. */
+  #isWaiting = false;
 
   constructor(site: QueueSite) {
     this.#site = site;
@@ -78,31 +80,40 @@ export class Producer {
     };
   }
 
-  #flush(): void {
-    while (this.#pending.length > 0)
-      void this.#send(
-        takeBatch(this.#pending, ({ compares, operations }) => [...compares, ...operations]),
-        {},
-      );
+  /** After an error, no batch waits for another, or an outage would cost a timeout for each. */
+  #flush(mayWait = true): void {
+    while (this.#pending.length > 0 && !this.#isWaiting) {
+      const batch = takeBatch(this.#pending, (add) => [...add.compares, ...add.operations]);
+      const sent = this.#send(batch, {});
+      if (!mayWait || batch.length === 1 || batch.every((add) => add.compares.length === 0))
+        continue;
+      this.#isWaiting = true;
+      void this.#site.pendingWork.track(async () => {
+        const isAnswered = await sent;
+        this.#isWaiting = false;
+        this.#flush(isAnswered);
+      });
+    }
   }
 
-  /** If the transaction is refused, each job is sent again alone, so that it gets its own result. */
-  async #send(adds: readonly PendingAdd[], options: CallOptions): Promise<void> {
+  /** If the transaction is refused, each job is sent again alone, so that it gets its own result. Returns false if all have failed. */
+  async #send(adds: readonly PendingAdd[], options: CallOptions): Promise<boolean> {
     const compares = adds.flatMap((add) => add.compares);
     const ifTrue = [...adds.flatMap((add) => add.operations), this.#marker];
     try {
       const { succeeded } = await this.#site.client.transact({ compares, ifTrue }, options);
       if (succeeded || adds.length === 1) {
         for (const { result } of adds) result.resolve(succeeded);
-        return;
+        return true;
       }
     } catch (error) {
       if (adds.length === 1 || !isRefusal(error)) {
         for (const { result } of adds) result.reject(error);
-        return;
+        return false;
       }
     }
     for (const add of adds) void this.#send([add], options);
+    return true;
   }
 }
 

@@ -38,7 +38,7 @@ export type WorkOptions = OnceOptions & {
   readonly concurrency?: number;
   /** How many jobs of one group all workers together run at once. By default there is no limit. */
   readonly groupConcurrency?: number;
-  /** Runs the jobs of each group one at a time, and lets none overtake a job that awaits its retry. */
+  /** Runs the jobs of each group one at a time, and lets none overtake a job that awaits its retry. The jobs without a group count as one. */
   readonly inSequence?: boolean;
   /** After this many failures, a job is kept as failed. Defaults to 40, which take more than a day. */
   readonly attempts?: number;

@@ -53,7 +53,7 @@ function planAdd(queue: string, fields: unknown): Transaction {
   const group = toName('group', groupText) ?? '';
   const jobId = toName('jobId', idText);
   const delayMs = toDelayMs(delay);
-  const dataBytes = Buffer.byteLength(JSON.stringify(data));
+  const dataBytes = Buffer.byteLength(JSON.stringify(data, rejectInexact));
   if (dataBytes > limits.queueJobBytesMax)
     throw new Problem(
       'ERR_TOO_LARGE',
@@ -78,12 +78,19 @@ function planAdd(queue: string, fields: unknown): Transaction {
         lease: noLease,
       },
       ...[...idPaths, toQueuePath(queue, 'marker')].map(
-        (path) =>
-          ({ kind: 'set', path, body: new Uint8Array(), rev: -1, lease: noLease }) as const,
+        (path) => ({ kind: 'set', path, body: new Uint8Array(), rev: -1, lease: noLease }) as const,
       ),
     ],
     ifFalse: [],
   };
+}
+
+/** A worker would silently get another number, such as a rounded id of 64 bits. */
+function rejectInexact(key: string, value: unknown): unknown {
+  const size = typeof value === 'number' ? Math.abs(value) : 0;
+  if (size <= Number.MAX_SAFE_INTEGER || (size > 2 ** 64 && Number.isFinite(size))) return value;
+  const where = key === '' ? 'the data' : `"${truncateForMessage(key)}"`;
+  throw invalid(`${where} is a number that JavaScript cannot hold exactly; send it as a string`);
 }
 
 function toName(field: string, value: unknown): string | undefined {

@@ -14,6 +14,48 @@ it('shares transactions among concurrent adds, and keeps their order', async () 
   expect(scene.files('ready').map(({ text }) => JSON.parse(text).data)).toEqual(items);
 });
 
+it('keeps their order if one of them has an id that is in use', async () => {
+  await scene.queue.add(-1, { jobId: '3' });
+  const items = Array.from({ length: 100 }, (_, i) => i);
+  await scene.addAll(items, (i) => ({ jobId: String(i) }));
+  const stored = scene.files('ready').map(({ text }) => JSON.parse(text).data);
+  expect(stored).toEqual([-1, ...items.filter((i) => i !== 3)]);
+});
+
+it.each([
+  ['deleted', ({ path }) => scene.world.cluster.delete(path)],
+  ['damaged', ({ path }) => scene.world.cluster.set(path, '{')],
+])('frees the id of a job that was %s by hand, and no other', async (_, spoil) => {
+  await scene.addAll(['1s', '1h'], (delay) => ({ delay, jobId: delay }));
+  await scene.queue.add('without an id', { delay: '1h' });
+  scene.work();
+  await scene.settle();
+  spoil(scene.files('delayed')[0]);
+  await scene.advance(3000);
+  expect(scene.files('ids').map(({ name }) => name)).toEqual(['1h']);
+});
+
+it('frees the id of a job that was deleted while no worker ran', async () => {
+  await scene.queue.add(1, { jobId: 'a' });
+  scene.world.cluster.delete(scene.files('ready')[0].path);
+  scene.work();
+  await scene.settle();
+  expect(scene.leftovers).toEqual([]);
+});
+
+it.each([[Buffer.from('a')], [{ at: new Date(Number.NaN) }], [[undefined]]])(
+  'refuses %o, which would arrive as something else',
+  (data) => expect(scene.queue.add(data)).rejects.toThrow('its data is not JSON'),
+);
+
+it('keeps the jobs without a group in sequence too', async () => {
+  await scene.addAll([0, 1, 2]);
+  const failOnce = ({ attempt, data }) => (data > 0 || attempt > 1 ? null : Promise.reject(data));
+  scene.work(failOnce, { concurrency: 4, inSequence: true, onRetry: () => {} });
+  await scene.advance(4000);
+  expect(scene.runs).toEqual([0, 0, 1, 2]);
+});
+
 it('splits concurrent adds that are too large for one transaction', async () => {
   await scene.addAll(Array(5).fill('x'.repeat(500_000)));
   expect(scene.files('ready')).toHaveLength(5);

@@ -17,6 +17,7 @@ export class Scene {
   readonly queue = this.client.queue('/q');
 
   constructor() {
+    this.world.cluster.entryEnds = [];
     Object.defineProperty(this.world.cluster, 'authorship', {
       get: () => ({
         by: { name: '', address: 'here' },

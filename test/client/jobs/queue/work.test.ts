@@ -334,6 +334,7 @@ describe('groups', () => {
     await scene.settle();
     expect(scene.runs.join('')).toMatch(/^a{1,2}bcaba+$/);
     expect(scene.world.of('list').length).toBeLessThan(15);
+    expect(scene.world.of('list').filter(({ path }) => path.endsWith('/ids'))).toEqual([]);
   });
 
   it('serves 10,000 groups @slow', async () => {

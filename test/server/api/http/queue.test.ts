@@ -52,6 +52,8 @@ it('shares groups and ids with the library, and delays a job', async () => {
 
 it.each([
   ['{', 400, 'The job is not valid JSON'],
+  ['{"data":{"id":1234567890123456789}}', 400, 'is a number that JavaScript cannot hold'],
+  ['{"data":1e999}', 400, 'the data is a number'],
   [{ url: 'x' }, 400, 'an object with "data"'],
   [{ data: 1, jobID: 'x' }, 400, 'unknown field "jobID"'],
   [{ data: 1, jobId: '' }, 400, '"jobId" is empty'],
