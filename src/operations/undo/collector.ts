@@ -103,7 +103,7 @@ export class FileCollector {
           { path: file.path, past, current, isWrittenByHand },
           this.#matches === null ? undefined : file.firstRevision,
         );
-        const lacksPast = this.#lacksPast(file, after);
+        const lacksPast = this.#lacksPast(file, after, past === null && current === null);
         const isChangedLater = this.#matches !== null && file.isChangedLater(current);
         const jobRecord = await this.#jobRecords.protect(client, planned, lacksPast);
         if (jobRecord !== null) plan.add(jobRecord, isChangedLater);
@@ -143,11 +143,15 @@ export class FileCollector {
   }
 
   /** Returns true if the first write to undo may be in the gap of a busy file. */
-  #lacksPast({ firstRevision, pastRevision, path }: ChangedFile, after: number): boolean {
+  #lacksPast(
+    { firstRevision, pastRevision, path }: ChangedFile,
+    after: number,
+    hasComeAndGone: boolean,
+  ): boolean {
     const own = this.#busyGapByPath.get(path);
-    // The gap of a directory is reported by itself, and says nothing about the files that a change shows.
+    // The gap of a directory is reported by itself, so it adds nothing about these files.
     if (this.#matches !== null) return own !== undefined;
-    const gaps = [own, this.#busyGapByPath.get(toDirectoryGap(path))];
+    const gaps = [own, hasComeAndGone ? undefined : this.#busyGapByPath.get(toDirectoryGap(path))];
     const hasEarlierGap = gaps.some((gap) => gap !== undefined && gap.first < firstRevision);
     return hasEarlierGap && (pastRevision === 0 || pastRevision > after);
   }

@@ -75,3 +75,35 @@ it('undoes the changes of other files, and never passes over a dropped version',
   expect(await run(`undo --yes --change ${removal}`)).toContain('undone: 1 file changed');
   expect((await client.get('/quiet/a'))?.text()).toBe('old');
 });
+
+it('undoes the changes beside a directory whose files come and go, and names that directory once', async () => {
+  vi.spyOn(limits, 'historyEventBytesMax', 'get').mockReturnValue(200_000);
+  vi.spyOn(limits, 'historyBytesMax', 'get').mockReturnValue(50_000);
+  const daemon = await nodes.start('b', { minVoters: 1, eventSeconds: 3600 });
+  const client = await nodes.client(daemon);
+  async function run(line: string) {
+    const terminal = new FakeTerminal('', { DOOZER_URI: daemon.address });
+    await doozer(line.split(' '), terminal);
+    return terminal.output + terminal.errors;
+  }
+  const churn = async (first: number) => {
+    for (let i = first; i < first + 40; i++) {
+      await client.set(`/shop/orders/${i}`, sampleValue(i, 4000));
+      await client.delete(`/shop/orders/${i}`);
+    }
+  };
+  const revision = await client.set('/shop/config', 'old');
+  await client.set('/shop/config', 'new');
+  await churn(0);
+  await client.set('/shop/orders/pending', 'apples');
+  const removal = /--change (\S+)/.exec(await run('rm -r /shop/orders'))?.[1];
+  await churn(40);
+
+  const plan = await run(`undo /shop --to ${revision} --dry-run`);
+  expect(plan).toContain('revert /shop/config');
+  expect(plan).toContain('skip /shop/orders/...');
+  expect(plan).not.toContain('/shop/orders/79');
+  expect(await run(`undo /shop/config --to ${revision} --dry-run`)).toContain('0 skipped');
+  await run(`undo --yes --change ${removal}`);
+  expect((await client.get('/shop/orders/pending'))?.text()).toBe('apples');
+});
