@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
+import { toDirectoryGap } from '../../../src/core/paths/index.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
 import { scale } from '../../support/scale.ts';
 import { put, txn } from '../tree/etcd/support.ts';
@@ -23,7 +24,12 @@ function verifyGaps({ isMoving = false, model }, { after, busyGaps = [], events,
   // A marker can take the place of a write that the reader already has.
   const witnesses = isMoving ? [...markers, ...events] : markers;
   const isReported = ({ event: { path, revision }, tag }) =>
-    busyGaps.some((gap) => gap.path === path && gap.first <= revision && revision <= gap.last) &&
+    busyGaps.some(
+      (gap) =>
+        [path, toDirectoryGap(path)].includes(gap.path) &&
+        gap.first <= revision &&
+        revision <= gap.last,
+    ) &&
     (typeof tag !== 'string' ||
       began.has(tag) ||
       witnesses.some((it) => it.path === path && it.source.tag === tag));

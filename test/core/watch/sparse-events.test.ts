@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createPrng, limits, unstatedPurpose } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';
+import { BusyDirectories } from '../../../src/core/watch/busy-directories.ts';
 import { BusyVersions } from '../../../src/core/watch/busy-versions.ts';
 import { History, toPastEvent } from '../../../src/core/watch/index.ts';
 import { SparseEvents } from '../../../src/core/watch/sparse-events.ts';
@@ -10,10 +11,11 @@ import { scale } from '../../support/scale.ts';
 import { put, txn } from '../tree/etcd/support.ts';
 import { count, del, eventBytesMax, options, Site, set, sumSizes, together } from './site.ts';
 
-// In a history this small, every file would be busy.
+// In a history this small, every file and directory would be busy.
 beforeEach(() => {
   vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(0);
   vi.spyOn(BusyVersions.prototype, 'findPrevious').mockReturnValue(0);
+  vi.spyOn(BusyDirectories.prototype, 'addCreation').mockReturnValue(null);
   return () => vi.restoreAllMocks();
 });
 
