@@ -64,7 +64,7 @@ const mayHaveLostNewerEntries = ({ suspect }: RaftView, { lastPosition }: RaftVi
 export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeId[])[] {
   const [newest] = machines
     .flatMap(({ node, isUp }) => (isUp && node !== null ? [node.status()] : []))
-    .filter(({ isDataDirectoryOutdated }) => !isDataDirectoryOutdated)
+    .filter(({ isDataDirectoryReverted }) => !isDataDirectoryReverted)
     .sort(({ raft: a }, { raft: b }) => (isNewer(a, b) ? -1 : 1));
   if (newest === undefined) return [];
   const { voters, outgoing } = newest.raft.membership;
@@ -78,7 +78,7 @@ export function votersInNewestLog(machines: readonly Machine[]): (readonly NodeI
 export function areAllVotersAbsentOrRolledBack(core: readonly Machine[]): boolean {
   const known = getStatuses(core);
   const copies = new Set(
-    known.flatMap(({ id, isDataDirectoryOutdated }) => (isDataDirectoryOutdated ? [id] : [])),
+    known.flatMap(({ id, isDataDirectoryReverted }) => (isDataDirectoryReverted ? [id] : [])),
   );
   const away = (id: NodeId): boolean => known.every((other) => other.id !== id);
   return (

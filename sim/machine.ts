@@ -134,7 +134,7 @@ export class Machine {
   /** True if the node knows that it may have lost acknowledged entries. */
   get mayHaveLostEntries(): boolean {
     const status = this.node?.status();
-    return status !== undefined && (status.raft.suspect !== null || status.isDataDirectoryOutdated);
+    return status !== undefined && (status.raft.suspect !== null || status.isDataDirectoryReverted);
   }
 
   /**

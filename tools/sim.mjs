@@ -16,7 +16,7 @@ const usage = `usage: npm run sim -- [options]
   --runs N       number of runs (default 200)
   --minutes M    run for this many minutes instead
   --from N       the first seed; "random" picks one and prints it (default 1)
-  --old-copies   roll machines back to outdated copies of their data directories
+  --old-copies   roll machines back to reverted data directories
   --replicas     add replicas to every run (default: every fourth run)
   --shards       add workers that share jobs and a schedule
   --queues       replace the clients with the workers of a queue, also with a wrong clock

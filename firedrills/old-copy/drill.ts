@@ -70,14 +70,14 @@ async function rollBack(campaign: Campaign, client: Client, nodeIndex: number): 
   campaign.start(nodeIndex);
   campaign.recordFault(
     'old copy',
-    `restarted ${cluster.address(nodeIndex)} from an outdated copy of its data directory`,
+    `restarted ${cluster.address(nodeIndex)} from a reverted data directory`,
   );
-  const aside = await until('the node to set its outdated data directory aside', withinMs, () =>
+  const aside = await until('the node to set its reverted data directory aside', withinMs, () =>
     existsSync(join(directory, 'aside', '1')) ? true : null,
   );
   const votingMs = await waitForVoters(campaign, client, voters);
   reporter.log(
-    `the outdated data directory was set aside after ${aside.tookMs} ms, and the node was a voter again ${votingMs} ms later`,
+    `the reverted data directory was set aside after ${aside.tookMs} ms, and the node was a voter again ${votingMs} ms later`,
   );
 }
 

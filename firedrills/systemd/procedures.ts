@@ -83,7 +83,7 @@ export const withoutBackup: Procedures = {
     await systemctl('start', c);
   },
 
-  'an outdated data directory': async (cluster, [, , c]) => {
+  'a reverted data directory': async (cluster, [, , c]) => {
     const { node } = await cluster.member(c);
     await c.run(`systemctl stop doozerd; cp -a ${data} /root/copy; systemctl start doozerd`);
     await cluster.verify();

@@ -168,7 +168,7 @@ sample(
     expect(await readReverts(sandbox.path('reverted-15203/aside/1'))).toMatchObject({
       reverts: { count: 15 },
       isContested: true,
-      isOutdated: true,
+      isReverted: true,
     });
   },
 );

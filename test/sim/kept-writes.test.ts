@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { proposeWrites } from '../../sim/faults/cut-off.ts';
 import { limits } from '../../src/base/index.ts';
 import { Node } from '../../src/server/node/index.ts';
-import { RollbackDetector } from '../../src/server/node/integrity/rollback-detector.ts';
+import { RevertGuard } from '../../src/server/node/reverts/revert-guard.ts';
 import { pickShare } from '../support/scale.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
@@ -210,19 +210,19 @@ test('a node does not leave while its request to attach may still add it', async
     if (change.kind === 'add' && change.id === id) {
       isAsking = true;
       // The handshakes resume at once, instead of after their backoff.
-      detectorOfD.onContestedEntriesOutvoted();
+      detectorOfD.onConflict('contested');
     }
     if (change.kind === 'add') await new Promise((resolve) => script.world.after(2500, resolve));
     return changeMembership.call(this, change, at);
   });
-  const { onReport } = RollbackDetector.prototype;
-  vi.spyOn(RollbackDetector.prototype, 'onReport').mockImplementation(function (peer, ...rest) {
+  const { onReport } = RevertGuard.prototype;
+  vi.spyOn(RevertGuard.prototype, 'onReport').mockImplementation(function (peer, ...rest) {
     const isOfD = peer === id || this === detectorOfD;
     return isOfD && !isAsking ? 'not yet' : onReport.call(this, peer, ...rest);
   });
   let detectorOfD;
-  const { encodeReport } = RollbackDetector.prototype;
-  vi.spyOn(RollbackDetector.prototype, 'encodeReport').mockImplementation(function (...args) {
+  const { encodeReport } = RevertGuard.prototype;
+  vi.spyOn(RevertGuard.prototype, 'encodeReport').mockImplementation(function (...args) {
     const bytes = encodeReport.apply(this, args);
     if (this.awaitedConfirmers !== null) detectorOfD = this;
     return bytes;

@@ -177,21 +177,21 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
   ];
 }
 
-const outdatedWarning =
-  'WARNING: a member has shown that this directory is an old copy, or has run in a copy of the cluster; whatever its term, prefer the directory of another member, also of a spare';
+const revertWarning =
+  'WARNING: a member has shown that this directory is reverted, or has run in a copy of the cluster; whatever its term, prefer the directory of another member, also of a spare';
 
 function describeRetainedWrites({
   hasAllAcknowledgedWrites,
   lostValues,
   hasLostFiles,
-  isOutdated,
+  isReverted,
   lostThrough,
 }: EpochPlan): string {
-  if (isOutdated) return outdatedWarning;
+  if (isReverted) return revertWarning;
   if (hasLostFiles)
     return 'the log shown above; files of this node were lost, and with them any later writes';
   if (hasAllAcknowledgedWrites)
-    return `all acknowledged writes${lostValues.length > 0 ? ' except as listed below' : ''}, because every majority included this node, unless this directory is an old copy`;
+    return `all acknowledged writes${lostValues.length > 0 ? ' except as listed below' : ''}, because every majority included this node, unless this directory is reverted`;
   return lostThrough === null || lostThrough.index === anyIndex
     ? 'the log shown above; an unknown number of writes that other nodes acknowledged without this one will be lost'
     : `the log shown above; this node once had entries up to ${formatPosition(lostThrough)}, which are lost`;
@@ -233,7 +233,7 @@ function formatReport(report: DataDirReport): string {
     ]);
   }
   if (last !== null) lines.push(['log', `through ${formatPosition(last)}`]);
-  if (report.isOutdated) lines.push(['', outdatedWarning]);
+  if (report.isOutdated) lines.push(['', revertWarning]);
   for (const { path, bytes, from, to } of report.segments) {
     const range =
       from === null ? 'cannot be read' : `entries ${from.index + 1} to ${to?.index ?? '?'}`;

@@ -44,8 +44,8 @@ export type MemberHealth = {
   readonly hasMissedQuery?: boolean;
   /** True if the member has recently announced a clean stop. */
   readonly isRestarting?: boolean;
-  /** True if the member runs on an outdated or copied data directory, and so does not participate. */
-  readonly isOutdated?: boolean;
+  /** True if the member runs on a reverted or copied data directory, and so does not participate. */
+  readonly isReverted?: boolean;
   /** The voters to which the member has no link. */
   readonly unlinked?: readonly string[] | undefined;
 };
@@ -241,13 +241,13 @@ function createBlockedAlarm(
   }
   const missing = voters.filter((voter) => !isResponsive(voter, view));
   const behind = voters.filter((voter) => isResponsive(voter, view) && isBehind(voter, view));
-  const outdated = voters.filter(({ isOutdated }) => isOutdated);
-  const count = voters.length - missing.length - behind.length - outdated.length;
+  const reverted = voters.filter(({ isReverted }) => isReverted);
+  const count = voters.length - missing.length - behind.length - reverted.length;
   const cause = [
     `${count} of ${voters.length} voters ${isOrAre(count)} up to date, ${needed} ${isOrAre(needed)} needed`,
     ...(missing.length === 0 ? [] : [`missing: ${formatMissingMembers(missing)}`]),
     ...(behind.length === 0 ? [] : [`behind: ${formatMembers(behind)}`]),
-    ...(outdated.length === 0 ? [] : [`outdated or copied directory: ${formatMembers(outdated)}`]),
+    ...(reverted.length === 0 ? [] : [`reverted or copied directory: ${formatMembers(reverted)}`]),
   ].join('; ');
   const next = [
     ...formatRecoveryAdvice(advice, missing),
@@ -276,14 +276,14 @@ function createBlockedAlarm(
   const alarm = { name: 'no-leader', cause: `the cluster has no leader: ${cause}`, forMs: null };
   // A node raises this alarm once an election is overdue. Voters that may lack entries need all votes.
   const isOverdue = view.alarms.some(({ name }) => name === 'no-leader');
-  const exclusion = excludeOutdated(view, outdated);
+  const exclusion = excludeReverted(view, reverted);
   if (missing.length > 0 && (count < needed || isOverdue))
     return { ...alarm, next: `${moved}${next}${ifLost}${ifLost && exclusion}` };
   const checkAgain = `an election takes about a second; check again: ${advice.showStatus}`;
   if (!isOverdue) return { ...alarm, next: checkAgain };
   const ifLasting =
-    outdated.length > 0
-      ? `if this lasts a minute, stop the node at ${formatAddresses(outdated)}, and put its own latest directory back`
+    reverted.length > 0
+      ? `if this lasts a minute, stop the node at ${formatAddresses(reverted)}, and put its own latest directory back`
       : 'if all voters run and this lasts a minute, check the links between them. If a node runs on a snapshot or on a directory from a copy of the cluster, stop it and put its own latest directory back';
   return {
     ...alarm,
@@ -292,10 +292,10 @@ function createBlockedAlarm(
 }
 
 /** A copy's log may have the highest term, and would then look like the most current one. */
-function excludeOutdated(view: ClusterView, outdated: readonly MemberHealth[]): string {
-  const others = view.members.filter((one) => !one.isOutdated && isResponsive(one, view));
-  if (outdated.length === 0 || others.length === 0) return '';
-  return `. Choose among ${formatAddresses(others)}, and not ${formatAddresses(outdated)}, whatever their terms`;
+function excludeReverted(view: ClusterView, reverted: readonly MemberHealth[]): string {
+  const others = view.members.filter((one) => !one.isReverted && isResponsive(one, view));
+  if (reverted.length === 0 || others.length === 0) return '';
+  return `. Choose among ${formatAddresses(others)}, and not ${formatAddresses(reverted)}, whatever their terms`;
 }
 
 /** Routine work restarts one voter at a time. */

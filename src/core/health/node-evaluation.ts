@@ -92,7 +92,7 @@ export const conditions: readonly ObstacleRule[] = [
     name: 'condemned',
     blocks: 'all',
     applies: ({ isDiverged }) => isDiverged,
-    cause: "this node's state differs from the majority's, or is an outdated copy",
+    cause: "this node's state differs from the majority's, or its data directory is reverted",
     next: (advice) =>
       `wait while the node replaces its state; if this persists, ${checkLog(advice)}`,
   },

@@ -68,7 +68,7 @@ function isConfirmedByRequest(
   { from, boot }: ReplySender,
   progress: FollowerProgress,
 ): boolean {
-  // A node that runs on an old copy of its data may have forgotten a vote.
+  // A node that runs on a reverted directory may have forgotten a vote.
   if (boot < progress.boot) return false;
   const { membership } = effectiveMembership(raft);
   return isEstablishedLeader(raft) && hasQuorum(membership, (id) => id === raft.id || id === from);

@@ -331,7 +331,7 @@ const preVoteRequestsMin = 3;
  * - A voter of the committed membership. An uncommitted entry may remove the node with the most
  *   up-to-date log, and no other node could win (openraft#2091).
  * - A node that voters with older logs keep asking for its vote. If a voter was restored from an
- *   old copy of its data directory, a learner or removed node may have more entries than any voter.
+ *   earlier copy of its data directory, a learner or removed node may have more entries than any voter.
  */
 export function mayCampaign(raft: RaftState): boolean {
   if (raft.isDiverged || isSoleSuspectVoter(raft)) return false;

@@ -167,7 +167,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
         trouble: problem,
         silentMs: problem === null ? 0 : null,
         behindMs: null,
-        isOutdated: answer.kind === 'health' && isOutdated(answer.health.alarms),
+        isReverted: answer.kind === 'health' && isReverted(answer.health.alarms),
       };
     }),
   };
@@ -265,7 +265,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
 const rankProblem = ({ name }: StatusProblem): number =>
   ['writes-set-aside', 'disk-full'].indexOf(name);
 
-const isOutdated = (alarms: readonly Alarm[]): boolean =>
+const isReverted = (alarms: readonly Alarm[]): boolean =>
   alarms.some(({ name }) => name === 'older-copy');
 
 /** Counts each node once, although the URI may name it by a second address. */
@@ -349,7 +349,7 @@ function listOwnAlarms(member: MemberStatus, hasLeader: boolean): readonly Alarm
   const alarms = member.alarms.filter(
     ({ name }) =>
       !(isStartingSpare(member) && startupAlarms.includes(name)) &&
-      !(name === 'condemned' && isOutdated(member.alarms)),
+      !(name === 'condemned' && isReverted(member.alarms)),
   );
   const explained: readonly string[] = hasLeader
     ? clusterAlarmNames.filter((name) => name !== 'no-leader')

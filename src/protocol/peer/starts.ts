@@ -76,10 +76,10 @@ const report = fields({
   /** The sender currently has a link to the receiver's id at another address. */
   isElsewhere: flag,
   /**
-   * The sender runs on an outdated copy of its data directory, so it may be unaware of the
+   * The sender runs on a reverted data directory, so it may be unaware of the
    * receiver's recent starts.
    */
-  isOlderCopy: flag,
+  isReverted: flag,
   /** The sender may have acknowledged entries that it has since lost. */
   isInDoubt: flag,
   /**
@@ -140,7 +140,7 @@ const revertRecord = record({
   /** True until this node's log is known to have survived the latest revert. */
   isContested: flag,
   /** True if a member has contradicted this directory, and the node has not participated since. */
-  isOutdated: flag,
+  isReverted: flag,
   /** The members that have not confirmed the latest start in which this node participated. */
   unconfirmedBy: list(nodeId, undefined, 'u16'),
 });
@@ -150,7 +150,7 @@ export type RevertRecord = ReturnType<typeof revertRecord.read>;
 export const emptyRevertRecord: RevertRecord = {
   reverts: { count: 0, after: { index: noIndex, term: noTerm } },
   isContested: false,
-  isOutdated: false,
+  isReverted: false,
   unconfirmedBy: [],
 };
 

@@ -141,7 +141,7 @@ export class LogReader {
     const other = overlap ?? increment.before;
     throw corruptObjectError(
       name,
-      `it follows index ${other.index} of term ${other.term}, but the preceding object ends with a different entry (index ${last.index} of term ${last.term}): data directories were restored from old copies`,
+      `it follows index ${other.index} of term ${other.term}, but the preceding object ends with a different entry (index ${last.index} of term ${last.term}): data directories were reverted`,
     );
   }
 }

@@ -17,7 +17,7 @@ import {
   RetentionCompactor,
   VersionRaiser,
 } from '../autopilot/index.ts';
-import { defaultNodeOptions, Node, type OlderCopyPlan } from '../node/index.ts';
+import { defaultNodeOptions, Node, type RecoveryPlan } from '../node/index.ts';
 import { valuesDirectory } from '../values/index.ts';
 import { checkAbsentSeeds } from './bootstrap/absent-seeds.ts';
 import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
@@ -38,8 +38,8 @@ import { InstanceShell } from './instance-shell.ts';
 import { keepAddressCurrent } from './join/address-update.ts';
 import { assessCopy } from './join/copy-standing.ts';
 import { Joiner } from './join/joiner.ts';
-import { resolveOlderCopy } from './join/older-copy.ts';
 import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './join/removal.ts';
+import { recoverFromRevert } from './join/revert-recovery.ts';
 import type { NodeStore } from './node-store.ts';
 import { scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
@@ -59,7 +59,7 @@ const bootstrapPollMs = 5;
  * One node under one id, from recovery to shutdown. A removed node starts a new instance under a
  * new id in the same process.
  * `startNodeInstance` creates and starts it. It ends when `stop` is called, when the node is
- * removed, when its data directory turns out to be an outdated copy, or on a fatal error.
+ * removed, when its data directory turns out to be reverted, or on a fatal error.
  */
 export class NodeInstance {
   readonly #deps: InstanceDeps;
@@ -277,7 +277,7 @@ export class NodeInstance {
         events: {
           onFatalError: this.#shell.halt,
           onRemovalNotice: () => void this.#rejoinIfRemoved(),
-          onOutdatedDataDirectory: () => void this.#handleOutdatedDataDirectory(),
+          onRevertedDataDirectory: () => void this.#handleRevertedDataDirectory(),
           onLineageChange: (lineage) => this.#recordLineage(lineage),
         },
       },
@@ -495,13 +495,13 @@ export class NodeInstance {
   }
 
   /**
-   * Handles a data directory that is an outdated copy, such as a restored volume. The node has
+   * Handles a reverted data directory, such as a restored volume. The node has
    * stopped participating and consults the other members on how to continue.
    */
-  async #handleOutdatedDataDirectory(): Promise<void> {
+  async #handleRevertedDataDirectory(): Promise<void> {
     // A request to attach that arrived after this node has left would add the abandoned id again.
     await this.#joiner.awaitPendingRequest();
-    const end = await resolveOlderCopy(this.#node, this.#deps, this.#lineage, this.#shell.signal);
+    const end = await recoverFromRevert(this.#node, this.#deps, this.#lineage, this.#shell.signal);
     if (end === null || this.#shell.isEnding) return;
     if (end.kind === 'stayOut') return this.#stayOut(end.error);
     const { logger } = this.#deps;
@@ -512,18 +512,18 @@ export class NodeInstance {
   }
 
   /** Stops this instance, and prepares the next one to continue under the same id. */
-  #endForResume(plan: Extract<OlderCopyPlan, { kind: 'resume' }>): void {
+  #endForResume(plan: Extract<RecoveryPlan, { kind: 'resume' }>): void {
     const { term, knownStarts, reverts, isLogSetAside } = plan;
     const lineage = isLogSetAside ? this.#lineage : null;
     const addresses = this.#node.otherAddresses();
     this.#deps.logger.error(
       { term },
       lineage === null
-        ? 'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries'
+        ? 'the cluster needs this node for a quorum; continuing with a reverted data directory, which may lack acknowledged entries'
         : 'the cluster needs this node for a quorum; setting its data aside, and continuing with an empty log',
     );
     void this.#end({ kind: 'restart', isLogSetAside }, async () => {
-      await this.#store.resumeOutdatedCopy(term, knownStarts, reverts);
+      await this.#store.resumeAfterRevert(term, knownStarts, reverts);
       if (lineage === null) return;
       const note = createRejoinNote(this.#deps, lineage, addresses);
       await this.#store.setLogAside({ ...note, nodeId: this.#node.id });

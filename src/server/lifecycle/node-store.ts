@@ -82,10 +82,10 @@ export type NodeStore = {
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
   readonly setAsideForRejoin: (note: RejoinNote, standing: CopyStanding) => Promise<void>;
   /**
-   * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
-   * See `Wal.resumeFromOutdatedCopy`.
+   * Lets the next instance continue with a reverted data directory. Call `stop` next.
+   * See `Wal.resumeAfterRevert`.
    */
-  readonly resumeOutdatedCopy: (
+  readonly resumeAfterRevert: (
     term: Term,
     known: KnownStarts,
     reverts: RevertRecord,
@@ -146,7 +146,7 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
     saveConflict: noop,
     clearRejoinNote: noop,
     setAsideForRejoin: noop,
-    resumeOutdatedCopy: noop,
+    resumeAfterRevert: noop,
     setLogAside: noop,
     stop: () => log.stop(),
   };
@@ -321,7 +321,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
       await wal.writeRejoinNote({ ...rejoin, continued });
       await wal.moveDataAside(continued);
     },
-    resumeOutdatedCopy: (...plan) => wal.resumeFromOutdatedCopy(...plan),
+    resumeAfterRevert: (...plan) => wal.resumeAfterRevert(...plan),
     setLogAside: (rejoin) => wal.setLogAside(rejoin),
     stop: () => wal.stop(),
   };

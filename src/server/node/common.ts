@@ -38,10 +38,10 @@ export type ComponentOwner = {
    */
   readonly onDiverged: () => void;
   /**
-   * Called when the data directory turns out to be an outdated copy: peers know of later starts of
+   * Called when the data directory turns out to be reverted: peers know of later starts of
    * this node than it records.
    */
-  readonly onOutdatedDataDirectory: () => void;
+  readonly onRevertedDataDirectory: () => void;
   /**
    * Called when the disk fails or an invariant is violated. The node must not acknowledge anything
    * afterwards.

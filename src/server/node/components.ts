@@ -30,7 +30,6 @@ import { ExpiryClock } from './expiry/expiry-clock.ts';
 import { FileExpiry } from './expiry/file-expiry.ts';
 import { DigestExchange } from './integrity/digest-exchange.ts';
 import { Quarantine } from './integrity/quarantine.ts';
-import { createMemoryStartsStore, RollbackDetector } from './integrity/rollback-detector.ts';
 import { KeepAliveForwarder } from './leases/keep-alives.ts';
 import { LeaderClock } from './leases/leader-clock.ts';
 import { LeaderLeases } from './leases/leases.ts';
@@ -52,6 +51,8 @@ import { ForgottenViews } from './reads/forgotten-views.ts';
 import { Reads } from './reads/reads.ts';
 import { RevisionWaiters } from './reads/revision-waiters.ts';
 import { StateAge } from './reads/state-age.ts';
+import { createMemoryStartsStore } from './reverts/boot-history.ts';
+import { RevertGuard } from './reverts/revert-guard.ts';
 import { HistorySaver } from './snapshots/history-saver.ts';
 import { LogSender } from './snapshots/log-sender.ts';
 import { SnapshotReaders } from './snapshots/readers.ts';
@@ -99,7 +100,7 @@ export class Components implements CommonDeps {
   readonly peers: Peers;
   readonly linkReports: LinkReports = new LinkReports(this);
   readonly outbox: Outbox;
-  readonly rollbackDetector: RollbackDetector;
+  readonly revertGuard: RevertGuard;
   readonly reads: Reads;
   #lastRequestId = 0;
   readonly createRequestId = (): number => ++this.#lastRequestId;
@@ -180,7 +181,7 @@ export class Components implements CommonDeps {
     );
     const store =
       deps.bootHistoryStore ?? createMemoryStartsStore(bootNumber, encodeBase32(random.bytes(10)));
-    this.rollbackDetector = new RollbackDetector(
+    this.revertGuard = new RevertGuard(
       this,
       store,
       deps.bootHistoryStore !== undefined && hardState.term > 0,

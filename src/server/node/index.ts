@@ -3,8 +3,8 @@
 // sending and applying. `Replica` is the variant that is not a member. All I/O goes through
 // `io/interfaces`, so the simulator runs this code unchanged.
 // Invariants: loop iterations never overlap (N1); a write's waiter is called exactly once, after
-// the entry is applied or has failed (N2); every queue is bounded (N3); a node on an outdated copy
-// of its data directory stays out of Raft (N5, N6); a diverged state is frozen until it is replaced
+// the entry is applied or has failed (N2); every queue is bounded (N3); a node on a reverted
+// data directory stays out of Raft (N5, N6, N8); a diverged state is frozen until it is replaced
 // (C1, C2); a lease never expires early (L1, L2, L5); a restore never reissues a unique key (K2).
 export type {
   EventWatcher,
@@ -16,14 +16,14 @@ export type {
 } from '../../core/watch/index.ts';
 export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counters.ts';
-export type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
-export { createMemoryStartsStore } from './integrity/rollback-detector.ts';
 export { Node, type NodeHandle } from './node.ts';
 export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
 export { defaultNodeOptions, defaultTiming, getTimeoutScale } from './options.ts';
 export type { FeedChunk, FeedPosition, LogFeed } from './reads/feed.ts';
 export { type Lane, runScan, Scheduler, Slice, type Task } from './reads/scheduler.ts';
 export { Replica, type SourceStatus, type Upstream } from './replica.ts';
+export { createMemoryStartsStore } from './reverts/boot-history.ts';
+export type { RecoveryPlan } from './reverts/state.ts';
 export { loadHistory } from './snapshots/history-saver.ts';
 export type {
   Cancel,

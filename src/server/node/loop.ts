@@ -79,9 +79,9 @@ export class Loop {
 
   /** Dispatches the messages in a peer's frame. Most are queued for the next iteration. */
   onFrame(from: NodeId, boot: BootNumber, { messages, nodeMessages }: PeerFrame): void {
-    const { clock, liveness, stateAge, snapshotReceiver, diskSpace, rollbackDetector } =
+    const { clock, liveness, stateAge, snapshotReceiver, diskSpace, revertGuard } =
       this.#components;
-    if (!rollbackDetector.recordAndAdmitFrame(from)) return;
+    if (!revertGuard.recordAndAdmitFrame(from)) return;
     const nowMs = clock.now();
     liveness.onMessage(from, nowMs);
     // Include messages that are dropped below, since they still carry the leader's commit index.
@@ -111,8 +111,8 @@ export class Loop {
    * from it made progress.
    */
   onLinkProgress(peer: NodeId, direction: Direction): void {
-    const { clock, liveness, snapshotReceiver, rollbackDetector } = this.#components;
-    if (!rollbackDetector.recordAndAdmitFrame(peer)) return;
+    const { clock, liveness, snapshotReceiver, revertGuard } = this.#components;
+    if (!revertGuard.recordAndAdmitFrame(peer)) return;
     liveness.onLinkProgress(peer, clock.now());
     if (direction === 'inbound') snapshotReceiver.onLinkProgress(peer);
     else this.#components.snapshotSender.onLinkProgress(peer);
@@ -122,8 +122,8 @@ export class Loop {
 
   /** Called when a link to `peer` closes, or when dialling fails and no other link exists. */
   onLinkClosed(peer: NodeId): void {
-    const { backupRelay, links, rollbackDetector, writes } = this.#components;
-    if (links.getProtocolVersion(peer) === null) rollbackDetector.onPeerDisconnected(peer);
+    const { backupRelay, links, revertGuard, writes } = this.#components;
+    if (links.getProtocolVersion(peer) === null) revertGuard.onPeerDisconnected(peer);
     backupRelay.onLinkClosed(peer);
     this.#components.expiryClock.onLinkClosed(peer);
     writes.onLinkClosed(peer);
@@ -379,7 +379,7 @@ export class Loop {
   }
 
   #onNodeMessage(from: NodeId, boot: BootNumber, message: PeerFrame['nodeMessages'][number]): void {
-    const { clock, writes, digestExchange, keepAlives, rollbackDetector } = this.#components;
+    const { clock, writes, digestExchange, keepAlives, revertGuard } = this.#components;
     const { snapshotReceiver, snapshotSender } = this.#components;
     switch (message.kind) {
       case 'forward':
@@ -404,7 +404,7 @@ export class Loop {
       case 'keptAlive':
         return keepAlives.onResponse(message);
       case 'beat':
-        return rollbackDetector.onHeartbeat(from, message.start);
+        return revertGuard.onHeartbeat(from, message.start);
       case 'valuesWanted':
         return this.#components.peerCopies.onRequest(from, message);
       case 'valuesFound':

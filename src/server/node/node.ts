@@ -22,7 +22,6 @@ import { type BackupProgress, type PeerFork, peerVersionFor } from '../../protoc
 import type { Values } from '../values/index.ts';
 import { Components } from './components.ts';
 import type { NodeCounts } from './counters.ts';
-import type { OlderCopyPlan, OwnEntries } from './integrity/older-copy-plan.ts';
 import { Loop } from './loop.ts';
 import { Notifications } from './notifications.ts';
 import { getTimeoutScale, type NodeDeps, type NodeEvents, type NodeOptions } from './options.ts';
@@ -35,6 +34,7 @@ import {
   proposalTimeoutError,
   unavailableError,
 } from './refusals.ts';
+import type { OwnEntries, RecoveryPlan } from './reverts/state.ts';
 import type { SnapshotReaders } from './snapshots/readers.ts';
 import { createNodeStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
@@ -59,7 +59,7 @@ type LifecycleMethod =
   | 'drain'
   | 'ownEntries'
   | 'committedPosition'
-  | 'olderCopyPlan'
+  | 'planRecovery'
   | 'otherAddresses'
   | 'setReportedMembers';
 
@@ -111,7 +111,7 @@ export class Node {
         for (const listener of [...this.#membersListeners]) listener();
       },
       onDiverged: () => this.#rejectPending(),
-      onOutdatedDataDirectory: () => this.#onOutdatedDataDirectory(),
+      onRevertedDataDirectory: () => this.#onRevertedDataDirectory(),
       onFatalError: (error) => this.#onFatalError(error),
     });
     this.feed = this.#components.feed;
@@ -131,7 +131,7 @@ export class Node {
 
   /** Opens the peer links and starts the loop. */
   start(): void {
-    const { raft, applier, rollbackDetector, links, log, snapshotWriter } = this.#components;
+    const { raft, applier, revertGuard, links, log, snapshotWriter } = this.#components;
     this.#components.values.events = {
       onDamage: this.#components.valueRepair.onDamage,
       onFatalError: (error) => this.#onFatalError(error),
@@ -146,8 +146,8 @@ export class Node {
         this.#ticker.tickSingly();
         this.#loop.onLinkClosed(peer);
       },
-      createHandshakeReport: (...what) => rollbackDetector.encodeReport(...what),
-      onHandshakeReport: (peer, ...what) => rollbackDetector.onReport(peer, ...what),
+      createHandshakeReport: (...what) => revertGuard.encodeReport(...what),
+      onHandshakeReport: (peer, ...what) => revertGuard.onReport(peer, ...what),
     });
     this.#notifications.onMembershipAppended(raft.membership);
     this.#notifications.onTreeStateChanged(applier.state);
@@ -434,14 +434,14 @@ export class Node {
   }
 
   /**
-   * Returns false while this node's state differs from the majority's, or its data directory is an
-   * outdated copy. `propose`, `read` and `waitForRevision` then fail with ERR_CONDEMNED, and callers
+   * Returns false while this node's state differs from the majority's, or its data directory is
+   * reverted. `propose`, `read` and `waitForRevision` then fail with ERR_CONDEMNED, and callers
    * must not pass results of `view`, `viewAt`, `findPastEvent` or `watch` to clients.
    */
   isServing(): boolean {
     return (
       this.#components.quarantine.divergence === null &&
-      !this.#components.rollbackDetector.isDataDirectoryOutdated
+      !this.#components.revertGuard.isDataDirectoryReverted
     );
   }
 
@@ -453,20 +453,20 @@ export class Node {
   }
 
   ownEntries(): OwnEntries {
-    return this.#components.rollbackDetector.ownEntries;
+    return this.#components.revertGuard.ownEntries;
   }
 
   /**
-   * Decides how to recover when the data directory is an outdated copy. Pass `isStuck` if the other
+   * Decides how to recover when the data directory is reverted. Pass `isStuck` if the other
    * members cannot elect a leader.
    */
-  olderCopyPlan(isStuck = false): OlderCopyPlan {
-    const { rollbackDetector, peers, clock } = this.#components;
+  planRecovery(isStuck = false): RecoveryPlan {
+    const { revertGuard, peers, clock } = this.#components;
     // Dial the members that peers have reported, because an outdated log may list none of the
     // current ones.
-    if (rollbackDetector.isDataDirectoryOutdated)
-      peers.setMembers(rollbackDetector.latestKnownMembership.addresses, clock.now());
-    return rollbackDetector.planRecovery(isStuck);
+    if (revertGuard.isDataDirectoryReverted)
+      peers.setMembers(revertGuard.latestKnownMembership.addresses, clock.now());
+    return revertGuard.planRecovery(isStuck);
   }
 
   /** Records the member addresses that other nodes of this cluster have reported. */
@@ -476,7 +476,7 @@ export class Node {
 
   /** Returns all known addresses of other members, from the log and from peers' reports. */
   otherAddresses(): string[] {
-    return this.#components.rollbackDetector.otherMemberAddresses();
+    return this.#components.revertGuard.otherMemberAddresses();
   }
 
   /**
@@ -542,27 +542,19 @@ export class Node {
 
   /**
    * Stops the loop permanently, and reconnects so that the handshake tells peers that this data
-   * directory is outdated.
+   * directory is reverted.
    */
-  #onOutdatedDataDirectory(): void {
+  #onRevertedDataDirectory(): void {
     void this.#loop.stop();
     this.#rejectPending();
     // Deferred, because this may be called during a link's handshake.
     this.#components.clock.soon(() => this.#components.peers.redial());
-    this.#events.onOutdatedDataDirectory();
+    this.#events.onRevertedDataDirectory();
   }
 
   #onTicks(count: number, sleepMs: number): void {
-    const {
-      liveness,
-      applier,
-      rollbackDetector,
-      raft,
-      prng,
-      digestExchange,
-      quarantine,
-      diskSpace,
-    } = this.#components;
+    const { liveness, applier, revertGuard, raft, prng, digestExchange, quarantine, diskSpace } =
+      this.#components;
     const nowMs = this.#components.clock.now();
     if (this.#isElectionNear(nowMs) || !this.#localReadGate.isOpen) this.#ticker.tickSingly();
     // Deferred, so that messages queued in the sockets are read first.
@@ -581,15 +573,15 @@ export class Node {
       this.#components.valueMaintenance.tick(nowMs);
       this.#components.valueRepair.tick(nowMs);
     }
-    const unconfirmed = rollbackDetector.heartbeatAndTryActivate(nowMs);
+    const unconfirmed = revertGuard.heartbeatAndTryActivate(nowMs);
     if (unconfirmed !== null) {
       // The data directory may be a copy too recent to detect, and the original node may have voted
       // in any term that peers know.
-      const known = rollbackDetector.highestKnownTerm - raft.term;
+      const known = revertGuard.highestKnownTerm - raft.term;
       const unknown = unconfirmed > 0 ? 1 + prng.below(termsToSkipMax) : 0;
       this.#loop.queueRaftInput({ kind: 'skipTerms', count: known + unknown });
     }
-    if (!rollbackDetector.mayParticipate) return diskSpace.stopNodeIfDiskFailed();
+    if (!revertGuard.mayParticipate) return diskSpace.stopNodeIfDiskFailed();
     if (digestExchange.runRoundIfDue(nowMs, applier.state)) quarantine.onDigestRound();
     diskSpace.checkSpaceIfDue(nowMs);
     this.#loop.queueTicks(count === 1 ? 1 : this.#limitTicksToSilence(count, nowMs));
@@ -640,8 +632,8 @@ export class Node {
       membershipChanges.settleTransfers('stillLeader');
     membershipChanges.expire(nowMs);
     // Peers report their boot histories only on a new link.
-    if (parts.rollbackDetector.shouldQueryAgain(nowMs))
-      parts.peers.redial(parts.rollbackDetector.reportAddressByPeer);
+    if (parts.revertGuard.shouldQueryAgain(nowMs))
+      parts.peers.redial(parts.revertGuard.reportAddressByPeer);
     parts.peers.expireRemovedMembers(nowMs);
     parts.linkReports.sendIfDue(nowMs);
     parts.proposalGate.expire(nowMs);
@@ -681,7 +673,7 @@ export class Node {
     await parts.valueWork.stop();
     await parts.historySaver.stop();
     await parts.expiryClock.stop();
-    await parts.rollbackDetector.stop();
+    await parts.revertGuard.stop();
   }
 
   #failPendingRequests(): void {

@@ -43,7 +43,7 @@ export class Notifications {
   }
 
   onRaftNotice(notice: Notice): void {
-    const { logger, options, rollbackDetector } = this.#components;
+    const { logger, options, revertGuard } = this.#components;
     switch (notice.kind) {
       case 'role':
         return this.#onRoleChanged(notice);
@@ -54,9 +54,9 @@ export class Notifications {
       case 'entriesAbandoned':
         return this.#logDiscardedEntries(notice);
       case 'committedConflict':
-        return rollbackDetector.onCommittedEntriesDiscarded();
+        return revertGuard.onConflict('committed');
       case 'contestedConflict':
-        return rollbackDetector.onContestedEntriesOutvoted();
+        return revertGuard.onConflict('contested');
       case 'soleVoterSuspect':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },

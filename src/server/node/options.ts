@@ -154,10 +154,10 @@ export type NodeEvents = {
   /** A peer reports that this node was removed. The owner must confirm that with another node. */
   readonly onRemovalNotice: (by: NodeId, membershipAt: Position) => void;
   /**
-   * The data directory is an outdated copy: peers know of later starts of this node than it
+   * The data directory is reverted: peers know of later starts of this node than it
    * records. The node has stopped participating. Called once.
    */
-  readonly onOutdatedDataDirectory: () => void;
+  readonly onRevertedDataDirectory: () => void;
   /**
    * Called when the cluster's id and epoch (its lineage) are first known, and whenever they or the
    * behaviour version change.

@@ -15,7 +15,7 @@ export function createNodeStatus(
     liveness,
     lagTracker,
     digestExchange,
-    rollbackDetector,
+    revertGuard,
   } = components;
   const { id, options } = components;
   const nowMs = clock.now();
@@ -73,8 +73,8 @@ export function createNodeStatus(
     isSnapshotTooLarge: components.snapshotReceiver.isNeededSnapshotTooLarge,
     isLogFull: components.snapshotWriter.isLogFull,
     missingVoterCount: components.writes.missingSeedVoterCount,
-    awaitedConfirmers: rollbackDetector.awaitedConfirmers,
-    isDataDirectoryOutdated: rollbackDetector.isDataDirectoryOutdated,
+    awaitedConfirmers: revertGuard.awaitedConfirmers,
+    isDataDirectoryReverted: revertGuard.isDataDirectoryReverted,
     replica: null,
   };
 }

@@ -159,10 +159,10 @@ export type NodeStatus = {
    */
   readonly awaitedConfirmers: readonly NodeId[] | null;
   /**
-   * True if the data directory is an outdated copy: peers know of later starts of this node than it
+   * True if the data directory is reverted: peers know of later starts of this node than it
    * records. The node does not participate until it has a new id.
    */
-  readonly isDataDirectoryOutdated: boolean;
+  readonly isDataDirectoryReverted: boolean;
   /** `null` if this node is a member or is joining as one. */
   readonly replica: ReplicaStatus | null;
 };

@@ -351,16 +351,12 @@ export class Wal {
   }
 
   /**
-   * Prepares to continue on an outdated copy of the data directory. The node's votes and
+   * Prepares to continue on a reverted data directory. The node's votes and
    * acknowledgements up to the end of `term` are unknown. The next start therefore gets a boot
    * number above all `known` ones, votes only in later terms, and assumes that its log may lack
    * acknowledged entries.
    */
-  async resumeFromOutdatedCopy(
-    term: Term,
-    known: KnownStarts,
-    reverts: RevertRecord,
-  ): Promise<void> {
+  async resumeAfterRevert(term: Term, known: KnownStarts, reverts: RevertRecord): Promise<void> {
     await this.#close();
     const { nodeId } = this.#requireIdentity();
     await retryWithSpace(this.#disk, () => this.#saveReverts(reverts));
@@ -376,14 +372,14 @@ export class Wal {
     } finally {
       await hardState.close();
     }
-    // Write the boot history last. It stops peers from detecting that the directory is outdated, so
+    // Write the boot history last. It stops peers from detecting that the directory is reverted, so
     // the log must already be marked as possibly incomplete.
     await this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
   }
 
   /**
    * Makes the next `recover` move the log and the state to `aside/`, and continue with an empty log.
-   * Call after `resumeFromOutdatedCopy`, which records that the node lacks entries.
+   * Call after `resumeAfterRevert`, which records that the node lacks entries.
    */
   async setLogAside(note: RejoinNote): Promise<void> {
     assert(note.nodeId === this.#requireIdentity().nodeId, 'the node must keep its id');

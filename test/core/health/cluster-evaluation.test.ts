@@ -185,16 +185,16 @@ test('the advice on an overdue election names a voter that is down, or else the 
   expect(advise(all.with(2, member(3, silent)), overdue)).toMatch(/^at 10.0.0.3:8046: .*restart/);
 });
 
-test('a voter on an outdated directory does not count as up to date, nor as a survivor', () => {
+test('a voter on a reverted directory does not count as up to date, nor as a survivor', () => {
   const [{ cause, next }] = evaluateCluster({
     clusterName: 'prod',
     leaderAddress: null,
-    members: [member(1, { isOutdated: true }), member(2, { part: 'spare' })],
+    members: [member(1, { isReverted: true }), member(2, { part: 'spare' })],
     emptySlots: [],
     uncommittedMs: null,
     alarms: [{ name: 'no-leader', cause: '', next: '' }],
   }).alarms;
-  expect(cause).toMatch(/0 of 1 voters .*outdated or copied directory: N1/);
+  expect(cause).toMatch(/0 of 1 voters .*reverted or copied directory: N1/);
   expect(next).toMatch(
     /stop the node at 10.0.0.1:8046.*Choose among 10.0.0.2:8046, and not 10.0.0.1/,
   );

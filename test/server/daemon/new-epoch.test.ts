@@ -76,7 +76,7 @@ test('reports that the survivor of two voters has every acknowledged write @slow
   await client.set('/x', 'y', { ifAbsent: true });
   await stopAll(daemons);
   expect((await newEpoch(nodes.data('1'))).output).toMatch(
-    /^holds {5}all acknowledged writes, because every majority included this node, unless this directory is an old copy$/m,
+    /^holds {5}all acknowledged writes, because every majority included this node, unless this directory is reverted$/m,
   );
 });
 

@@ -7,7 +7,7 @@ import { createMemoryWal, open } from './support.ts';
 const later = { boot: bootNumber(7), nonce: 'L'.repeat(16), beats: 3 };
 
 /**
- * Resumes on an outdated copy of a data directory, crashes before the given disk operation, and
+ * Resumes on a reverted data directory, crashes before the given disk operation, and
  * restarts.
  */
 async function killedBefore(change) {
@@ -17,7 +17,7 @@ async function killedBefore(change) {
     if (left-- === 0) throw new Error('killed');
   };
   await wal
-    .resumeFromOutdatedCopy(
+    .resumeAfterRevert(
       term(4),
       { ownStarts: [later], latestStartByPeer: new Map() },
       emptyRevertRecord,
@@ -37,7 +37,7 @@ async function killedBefore(change) {
   };
 }
 
-test('at every crash point, an outdated data directory has its log marked as possibly incomplete before its boot history is updated', async () => {
+test('at every crash point, a reverted data directory has its log marked as possibly incomplete before its boot history is updated', async () => {
   for (let change = 0; ; change++) {
     const { isOver, isInDoubt, knows } = await killedBefore(change);
     if (knows) expect(isInDoubt).toBe(true);

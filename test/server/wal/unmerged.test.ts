@@ -13,7 +13,7 @@ async function createResumedWal() {
   const entries = [entry(1, 1, 'a'), entry(2, 1, 'b')];
   await wal.log.save(persist({ hardState: makeHardState(1), entries }));
   const known = { ownStarts: [], latestStartByPeer: new Map() };
-  await wal.resumeFromOutdatedCopy(term(4), known, emptyRevertRecord);
+  await wal.resumeAfterRevert(term(4), known, emptyRevertRecord);
   return { disk, wal };
 }
 

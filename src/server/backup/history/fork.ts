@@ -20,7 +20,7 @@ export const isSameFork = (stored: EntryIdentity | null, { hash, term }: Fork): 
 export const describeFork = ({ index, term }: Fork): string =>
   index === 0
     ? 'this node has recorded a conflict, and its file "conflict" is damaged'
-    : `the store has had index ${index} of term ${term}, and this cluster has not, because it or another cluster was started from old copies of the data directories`;
+    : `the store has had index ${index} of term ${term}, and this cluster has not, because it or another cluster was started from reverted data directories`;
 
 /** Ends an action, which then reports the fork. */
 export class ForkError extends Error {

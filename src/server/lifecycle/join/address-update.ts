@@ -55,6 +55,6 @@ async function setAddress(
  * may still be running at the recorded address.
  */
 function mayUpdateAddress(node: Node): boolean {
-  const { awaitedConfirmers, isDataDirectoryOutdated } = node.status();
-  return awaitedConfirmers === null && !isDataDirectoryOutdated;
+  const { awaitedConfirmers, isDataDirectoryReverted } = node.status();
+  return awaitedConfirmers === null && !isDataDirectoryReverted;
 }

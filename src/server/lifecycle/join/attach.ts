@@ -38,7 +38,7 @@ export type AttachPlan = {
    * Returns true if the data directory was rolled back. The node is then about to leave the cluster
    * and must not attach under this id.
    */
-  readonly isDataDirectoryOutdated: () => boolean;
+  readonly isDataDirectoryReverted: () => boolean;
   readonly onRequest?: (request: Promise<unknown>) => void;
 };
 
@@ -77,8 +77,7 @@ export async function attach(
     const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${addresses.join(', ')}`;
     const pauseMs = backoffMs(attempt, backoffMsMin, backoffMsMax);
     try {
-      if (plan.isDataDirectoryOutdated())
-        throw new Error("this node's data directory is an outdated copy");
+      if (plan.isDataDirectoryReverted()) throw new Error("this node's data directory is reverted");
       const leftMs = Math.ceil(deadlineMs - clock.now());
       const timeoutMs = Math.max(
         attemptTimeoutMsMin,

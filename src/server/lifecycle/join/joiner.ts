@@ -191,13 +191,13 @@ export class Joiner {
     const known = store.lineage ?? store.rejoinNote?.lineage ?? null;
     this.#isAttaching = true;
     try {
-      const isOlderCopy = () => node.status().isDataDirectoryOutdated;
+      const isReverted = () => node.status().isDataDirectoryReverted;
       const plan = {
         nodeId: node.id,
         lineage: known,
         listAddresses,
         retryForMs,
-        isDataDirectoryOutdated: isOlderCopy,
+        isDataDirectoryReverted: isReverted,
         onRequest: (request: Promise<unknown>) => {
           this.#latestRequest = request;
         },

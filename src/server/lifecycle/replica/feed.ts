@@ -334,7 +334,7 @@ export class ReplicaFeed implements PeerLinks {
 
   /**
    * Returns true if the source's cluster has lost revisions that this replica has, as when its data
-   * directories are replaced with older copies. The source cannot tell while its log ends before
+   * directories are reverted. The source cannot tell while its log ends before
    * `from` or starts after it.
    */
   async #isSourceReverted(client: Client, response: LogEntries, from: Position): Promise<boolean> {

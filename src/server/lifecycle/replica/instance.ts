@@ -94,7 +94,7 @@ export class ReplicaInstance {
         events: {
           onFatalError: shell.halt,
           onRemovalNotice: () => {},
-          onOutdatedDataDirectory: () => {},
+          onRevertedDataDirectory: () => {},
           onLineageChange: (lineage) => this.#recordLineage(lineage),
         },
       },

@@ -96,8 +96,8 @@ export type EpochPlan = {
    * of every majority and lost no entries.
    */
   readonly hasAllAcknowledgedWrites: boolean;
-  /** True if a member has shown that the directory is an old copy, or has run in a copy of the cluster. */
-  readonly isOutdated: boolean;
+  /** True if a member has shown that the directory is reverted, or has run in a copy of the cluster. */
+  readonly isReverted: boolean;
   /**
    * Key spaces that will issue no keys in the new epoch until an operator sets their starting
    * point.
@@ -177,7 +177,7 @@ export async function startEpoch(
       revisionBefore: before.revision,
       revisionAfter: after.revision,
       voters: listVoters(membership),
-      ...assessLog(log, nodeId, (await wal.readReverts()).isOutdated),
+      ...assessLog(log, nodeId, (await wal.readReverts()).isReverted),
       spacesOnHold: listKeySpacesOnHold(after),
     };
     if (await decide(plan)) {
@@ -222,14 +222,14 @@ type LogAssessment = Pick<
   | 'otherMembers'
   | 'isQuorum'
   | 'hasAllAcknowledgedWrites'
-  | 'isOutdated'
+  | 'isReverted'
 >;
 
 /** Describes what the log may lack, and which other members may have it. */
 function assessLog(
   { lostReads, placeholderPaths, recovered }: ReplayedLog,
   nodeId: NodeId,
-  isOutdated: boolean,
+  isReverted: boolean,
 ): LogAssessment {
   return {
     lostThrough: recovered.suspect?.index === rebuiltIndex ? null : recovered.suspect,
@@ -241,9 +241,9 @@ function assessLog(
     otherMembers: listOtherMembers(recovered, nodeId),
     isQuorum: (ids) =>
       lastMemberships(recovered).some((m) => hasQuorum(m, (id) => ids.includes(id))),
-    isOutdated,
+    isReverted,
     hasAllAcknowledgedWrites:
-      !isOutdated &&
+      !isReverted &&
       recovered.suspect === null &&
       lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
   };

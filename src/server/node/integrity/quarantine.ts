@@ -6,12 +6,12 @@ import type { SnapshotSender } from '../snapshots/sender.ts';
 import type { SnapshotWriter } from '../snapshots/writer.ts';
 import type { Divergence } from './digest-comparison.ts';
 import type { DigestExchange } from './digest-exchange.ts';
-import type { RollbackDetector } from './rollback-detector.ts';
+import type { RevertGuard } from '../reverts/revert-guard.ts';
 
 export type QuarantineDeps = CommonDeps & {
   readonly applier: Applier;
   readonly digestExchange: DigestExchange;
-  readonly rollbackDetector: RollbackDetector;
+  readonly revertGuard: RevertGuard;
   readonly snapshotReceiver: SnapshotReceiver;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotWriter: SnapshotWriter;
@@ -55,11 +55,11 @@ export class Quarantine {
 
   /** Starts or continues the quarantine. Call after each round of digest comparison. */
   onDigestRound(): void {
-    const { digestExchange, rollbackDetector } = this.#deps;
+    const { digestExchange, revertGuard } = this.#deps;
     const { ownDivergence } = digestExchange.comparison;
     // Two histories can use the same terms, so that only the states show their difference.
-    if (ownDivergence !== null && rollbackDetector.isLogContested)
-      return rollbackDetector.onContestedEntriesOutvoted();
+    if (ownDivergence !== null && revertGuard.isLogContested)
+      return revertGuard.onContestedEntriesOutvoted();
     if (this.#divergence === null && ownDivergence !== null) this.#enter(ownDivergence);
     if (this.#divergence !== null) this.#stepDownAndRequestSnapshot(this.#divergence);
   }

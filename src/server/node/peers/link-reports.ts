@@ -4,7 +4,7 @@ import type { Peers } from './peers.ts';
 
 type LinkReportsDeps = CommonDeps & {
   readonly peers: Peers;
-  readonly rollbackDetector: { readonly mayParticipate: boolean };
+  readonly revertGuard: { readonly mayParticipate: boolean };
 };
 
 /**
@@ -25,9 +25,9 @@ export class LinkReports {
 
   /** Sends a report if the links or the leader have changed, and repeats it while a link is missing. */
   sendIfDue(nowMs: number): void {
-    const { id, links, outbox, owner, raft, rollbackDetector } = this.#deps;
+    const { id, links, outbox, owner, raft, revertGuard } = this.#deps;
     const { leader, membership, term } = raft;
-    if (leader === null || leader === id || !rollbackDetector.mayParticipate) return;
+    if (leader === null || leader === id || !revertGuard.mayParticipate) return;
     if (links.getProtocolVersion(leader) === null) return;
     const voters = membership.voters.filter(
       (voter) => voter !== id && links.getProtocolVersion(voter) === null,

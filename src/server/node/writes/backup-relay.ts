@@ -8,7 +8,7 @@ import type { KeyGuard } from './key-guard.ts';
 
 export type BackupRelayDeps = CommonDeps & {
   readonly applier: { readonly state: TreeState };
-  readonly rollbackDetector: { readonly mayParticipate: boolean };
+  readonly revertGuard: { readonly mayParticipate: boolean };
   readonly peers: Peers;
   readonly keyGuard: KeyGuard;
   /**
@@ -119,8 +119,8 @@ export class BackupRelay {
   }
 
   #send(message: NodeMessage): void {
-    const { outbox, owner, peers, rollbackDetector } = this.#deps;
-    if (!rollbackDetector.mayParticipate) return;
+    const { outbox, owner, peers, revertGuard } = this.#deps;
+    if (!revertGuard.mayParticipate) return;
     for (const peer of peers.ids()) if (this.#isLinked(peer)) outbox.add(peer, message);
     owner.wakeLoop();
   }

@@ -94,7 +94,7 @@ export class Proposals {
 
   /**
    * Each boot has its own range of batch numbers; see `Proposals.takeBatch`. Sequence numbers start at
-   * `firstN`, which should be random, since a node on an outdated copy of its data directory can
+   * `firstN`, which should be random, since a node on a reverted data directory can
    * repeat a boot number.
    */
   constructor(

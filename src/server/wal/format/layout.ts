@@ -8,7 +8,7 @@ export const dataDirNames = {
   hardState: 'state',
   /**
    * The boot history of this node and its peers, used to detect a data directory that was restored
-   * from an outdated copy.
+   * from a reverted directory.
    */
   starts: 'starts',
   /** The reverts that may have made the cluster lose acknowledged entries. */

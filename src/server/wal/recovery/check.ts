@@ -67,7 +67,7 @@ export type DataDirReport = {
   readonly vows: SavedState | null;
   /** The last readable position, or `null` if the log could not be examined. */
   readonly last: Position | null;
-  /** True if a member has shown that the directory is an old copy, or has run in a copy of the cluster. */
+  /** True if a member has shown that the directory is reverted, or has run in a copy of the cluster. The name is a key of `--json`. */
   readonly isOutdated: boolean;
   readonly segments: readonly SegmentReport[];
   readonly snapshots: readonly SnapshotReport[];
@@ -149,7 +149,7 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     lineage: identity?.lineage ?? null,
     vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
     last: examined && getLastPosition(examined),
-    isOutdated: (await attempt(() => readRevertRecord(disk)))?.isOutdated === true,
+    isOutdated: (await attempt(() => readRevertRecord(disk)))?.isReverted === true,
     segments,
     snapshots: (snapshots?.intact ?? []).map((snapshot) => snapshotReport(snapshot, examined)),
     rejoin,
@@ -262,7 +262,7 @@ function listProblems({ scannedLog, snapshots, suspect }: ExaminedDataDir): Data
       means: 'a crash interrupted a write that was never acknowledged; the next start truncates it',
     });
   }
-  // `anyIndex` records that a peer took the directory for an outdated copy. Its files are intact.
+  // `anyIndex` records that a peer took the directory for a reverted one. Its files are intact.
   if (suspect !== null && suspect.index !== anyIndex && scannedLog.suspect === null) {
     problems.push({
       file: dataDirNames.hardState,

@@ -28,7 +28,7 @@ export function describeSoleVoterLoss(
   id: NodeId,
   { suspect, snapshot, replayThrough, entries }: ExaminedDataDir,
 ): string | null {
-  // `anyIndex` means that the node resumed from an outdated copy of its data directory. Other nodes
+  // `anyIndex` means that the node resumed from a reverted data directory. Other nodes
   // detected that, so this node is not alone.
   if (suspect === null || suspect.index === anyIndex) return null;
   const newest = entries.findLast(({ kind }) => kind === 'membership');

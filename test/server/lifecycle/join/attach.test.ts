@@ -11,7 +11,7 @@ const plan = {
   nodeId: nodeId('AAAAAAAAAAAAAAAA'),
   lineage: null,
   listAddresses: () => ['127.0.0.1:1'],
-  isDataDirectoryOutdated: () => false,
+  isDataDirectoryReverted: () => false,
 };
 const createDeps = (lines: string[], clock = systemClock()) =>
   ({

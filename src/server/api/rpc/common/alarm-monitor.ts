@@ -286,7 +286,7 @@ function areOtherVotersRunning({ peers, raft: { membership } }: NodeStatus): boo
 }
 
 function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition[] {
-  const { raft, isDiskFull, isDataDirectoryOutdated, replica, awaitedConfirmers } = status;
+  const { raft, isDiskFull, isDataDirectoryReverted, replica, awaitedConfirmers } = status;
   const { suspect, leader } = raft;
   const syncMs = host.sustainedSyncMs();
   const advice = getAdvice(host.program);
@@ -316,14 +316,14 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
             `acknowledged log data up to index ${suspect.index} of term ${suspect.term} can no longer be read`,
             `${areVotersRunning ? 'wait for' : 'start'} the other voters, which will bring this node up to date. Then check this disk: ${advice.checkDirectory}`,
           )),
-    ...(isDataDirectoryOutdated
+    ...(isDataDirectoryReverted
       ? createCondition(
           'older-copy',
-          "this node's data directory is an outdated copy, or has another history than the cluster: the node does not participate",
-          `no action is needed if this clears within a minute; otherwise ${followStatus}, and see docs/operations/troubleshooting.md, "An outdated data directory"`,
+          "this node's data directory is reverted, or has another history than the cluster: the node does not participate",
+          `no action is needed if this clears within a minute; otherwise ${followStatus}, and see docs/operations/troubleshooting.md, "A reverted data directory"`,
         )
       : []),
-    ...(awaitedConfirmers !== null && !isDataDirectoryOutdated
+    ...(awaitedConfirmers !== null && !isDataDirectoryReverted
       ? createCondition(
           'start-unconfirmed',
           `this node has just started and is waiting for a majority to confirm that its data directory is current; no confirmation from: ${awaitedConfirmers.join(', ')}${formatPeerErrors(status)}`,

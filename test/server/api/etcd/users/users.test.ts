@@ -177,7 +177,7 @@ it('closes the peer link that a non-member has opened before auth enable @slow',
   await client.close();
   outsider.report = encodeStartsReport({
     ...{ own: [], yours: null, waitingElsewhere: null },
-    ...{ isElsewhere: false, isOlderCopy: false, isInDoubt: false, isWaiting: false },
+    ...{ isElsewhere: false, isReverted: false, isInDoubt: false, isWaiting: false },
     ...{ term: 0, membershipAt: { term: 0, index: 0 }, membership: emptyMembership },
     revertReport: {
       reverts: { count: 0, after: { term: 0, index: 0 } },

@@ -347,7 +347,7 @@ export class FakeNode implements NodeHandle {
       diskWaitMs: 0,
       isSuperseded: false,
       awaitedConfirmers: null,
-      isDataDirectoryOutdated: false,
+      isDataDirectoryReverted: false,
       replica: null,
       keysAtRisk: null,
       hasKeyConflict: false,

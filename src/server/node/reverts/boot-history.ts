@@ -1,6 +1,6 @@
-import { assert, isDiskFull, limits, type NodeId } from '../../../base/index.ts';
+import { assert, type BootNumber, isDiskFull, limits, type NodeId } from '../../../base/index.ts';
 import type { BootHistoryStore } from '../../../io/interfaces/index.ts';
-import type { NodeStart } from '../../../protocol/index.ts';
+import { emptyRevertRecord, type NodeStart } from '../../../protocol/index.ts';
 
 /**
  * Records each start (boot) of this node and the latest start of each peer, and saves them in the
@@ -33,7 +33,7 @@ export class BootHistory {
 
   /**
    * The starts of this node that are saved on disk. Only these may be reported: if a peer knew of
-   * more, the data directory would look like an outdated copy after a restart.
+   * more, the data directory would look reverted after a restart.
    */
   get savedOwnStarts(): readonly NodeStart[] {
     return this.#savedOwnStarts;
@@ -131,3 +131,11 @@ export class BootHistory {
 }
 
 const heartbeats = (own: readonly NodeStart[]): number => own.at(-1)?.beats ?? 0;
+
+/** Creates the store for a node without a disk, for which every start is the first. */
+export const createMemoryStartsStore = (boot: BootNumber, nonce: string): BootHistoryStore => ({
+  loadedHistory: { ownStarts: [{ boot, nonce, beats: 0 }], latestStartByPeer: new Map() },
+  save: async () => {},
+  loadedReverts: emptyRevertRecord,
+  saveReverts: async () => {},
+});

@@ -25,22 +25,14 @@ export class DuplicateIdDetector {
     this.#awakeMs = awakeMs;
   }
 
-  /**
-   * True if a peer has reported another node with this id for too long to be explained by a stale
-   * link.
-   */
-  get isCertain(): boolean {
-    return [...this.#sightings.values()].some(
-      ({ firstSeenAtMs, lastSeenAtMs }) => lastSeenAtMs - firstSeenAtMs >= staleLinkMs,
-    );
-  }
-
-  /** True if a peer has recently reported another node with this id. */
-  get isSuspected(): boolean {
+  /** It is `certain` once a peer has reported another node with this id for longer than a stale link could explain. */
+  get finding(): 'certain' | 'suspected' | null {
+    if (this.#sightings.size === 0) return null;
+    const sightings = [...this.#sightings.values()];
+    if (sightings.some((one) => one.lastSeenAtMs - one.firstSeenAtMs >= staleLinkMs))
+      return 'certain';
     const nowMs = this.#awakeMs();
-    return [...this.#sightings.values()].some(
-      ({ lastSeenAtMs }) => nowMs - lastSeenAtMs < staleLinkMs,
-    );
+    return sightings.some((one) => nowMs - one.lastSeenAtMs < staleLinkMs) ? 'suspected' : null;
   }
 
   setUnconfirmedDuplicate(nonce: string, mustYieldId: boolean): void {

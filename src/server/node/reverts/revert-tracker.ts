@@ -20,7 +20,7 @@ const origin: Position = emptyRevertRecord.reverts.after;
  * the handshakes. After such a revert, Raft no longer guarantees that an entry which the leader lacks
  * was never committed. This node's log is then *contested*: the core discards none of it.
  *
- * An outdated copy that is detected before it participates loses nothing, and is not recorded.
+ * A revert that is detected before the node participates loses nothing, and is not recorded.
  */
 export class RevertTracker {
   readonly #deps: RevertTrackerDeps;
@@ -47,7 +47,7 @@ export class RevertTracker {
     return isContested && comparePositions(this.#deps.raft.lastPosition, reverts.after) > 0;
   }
 
-  /** True if a member could still reveal that an earlier run took place on an outdated copy. */
+  /** True if a member could still reveal that an earlier run took place on a reverted directory. */
   get hasRunUnconfirmed(): boolean {
     return this.#record.unconfirmedBy.length > 0;
   }
@@ -70,22 +70,22 @@ export class RevertTracker {
   }
 
   /**
-   * Returns the record for a restart on an outdated copy. The election that follows abandons the
+   * Returns the record for a restart after a revert. The election that follows abandons the
    * entries beyond `longestLog`, which a spare may have.
    */
   recordForResume(longestLog: Position): RevertRecord {
     const record = this.#merge({ count: this.#record.reverts.count + 1, after: longestLog });
-    return { ...record, isOutdated: false };
+    return { ...record, isReverted: false };
   }
 
   /** The offline commands then warn an operator who would rebuild the cluster from this directory. */
-  onOutdated(): void {
-    this.#save({ ...this.#record, isOutdated: true });
+  onReverted(): void {
+    this.#save({ ...this.#record, isReverted: true });
   }
 
   onActivated(unconfirmedBy: readonly NodeId[]): void {
-    if (unconfirmedBy.length > 0 || this.hasRunUnconfirmed || this.#record.isOutdated)
-      this.#save({ ...this.#record, isOutdated: false, unconfirmedBy: [...unconfirmedBy] });
+    if (unconfirmedBy.length > 0 || this.hasRunUnconfirmed || this.#record.isReverted)
+      this.#save({ ...this.#record, isReverted: false, unconfirmedBy: [...unconfirmedBy] });
   }
 
   onConfirmed(peer: NodeId): void {

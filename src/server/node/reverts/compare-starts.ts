@@ -2,7 +2,7 @@ import type { NodeStart } from '../../../protocol/index.ts';
 
 /**
  * Returns true if the boot history `own` does not include the start `known`, which means that the
- * data directory is an outdated copy.
+ * data directory is reverted.
  */
 export function lacksStart(own: readonly NodeStart[], known: NodeStart): boolean {
   const [oldest] = own;

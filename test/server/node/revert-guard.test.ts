@@ -11,7 +11,7 @@ import {
   emptyRevertRecord,
   encodeStartsReport,
 } from '../../../src/protocol/index.ts';
-import { RollbackDetector } from '../../../src/server/node/integrity/rollback-detector.ts';
+import { RevertGuard } from '../../../src/server/node/reverts/revert-guard.ts';
 import { componentsWith } from './support.ts';
 
 const peer = nodeId('B'.repeat(16));
@@ -20,7 +20,7 @@ const saved = () => new Promise((resolve) => setImmediate(resolve));
 
 /** Creates the detector of a started node, with a disk that can be made full. */
 function started(
-  onOutdatedDataDirectory = () => expect.unreachable(),
+  onRevertedDataDirectory = () => expect.unreachable(),
   membership = emptyMembership,
   now = () => 0,
   term = 1,
@@ -40,7 +40,7 @@ function started(
   const parts = componentsWith({
     raft,
     outbox,
-    owner: { onOutdatedDataDirectory, queueRaftInput },
+    owner: { onRevertedDataDirectory, queueRaftInput },
     awakeMs: now,
   });
   const store = {
@@ -49,7 +49,7 @@ function started(
     loadedReverts: emptyRevertRecord,
     saveReverts: async () => {},
   };
-  const starts = new RollbackDetector(parts, store, membership !== emptyMembership);
+  const starts = new RevertGuard(parts, store, membership !== emptyMembership);
   return { disk, starts };
 }
 
@@ -67,7 +67,7 @@ function deliverReport(starts, from, letter, more = {}) {
   return starts.onReport(from, 'a:1', false, encodeStartsReport(report));
 }
 
-test('tells a node on an outdated data directory whether the original node is still running, even at the same address', () => {
+test('tells a node on an reverted data directory whether the original node is still running, even at the same address', () => {
   const { starts } = started();
   const isElsewhere = () => decodeStartsReport(starts.encodeReport(peer, false)).isElsewhere;
   expect(deliverReport(starts, peer, 'M')).toBe(null);
@@ -78,7 +78,7 @@ test('tells a node on an outdated data directory whether the original node is st
   expect(isElsewhere()).toBe(true);
 });
 
-test('a node suspects that the original node is still running as soon as its data directory is found to be outdated', () => {
+test('a node suspects that the original node is still running as soon as its data directory is found to be reverted', () => {
   const plans = [];
   const { starts } = started(() => plans.push(starts.planRecovery()));
   const yours = { boot: bootNumber(1), nonce: 'L'.repeat(16), beats: 0 };
@@ -205,19 +205,19 @@ test('reports to the core a later membership from a peer that could be leader', 
   const without = { ...theirs, voters: [peer], addresses: new Map([[peer, 'b:1']]) };
   expect(toldOf({ membership: without })).toEqual([{ kind: 'membershipReported', membershipAt }]);
   expect(toldOf({ membership: own })).toEqual([{ kind: 'membershipReported', membershipAt: null }]);
-  expect(toldOf({ isOlderCopy: true })).toEqual([
+  expect(toldOf({ isReverted: true })).toEqual([
     { kind: 'membershipReported', membershipAt: null },
   ]);
 });
 
-test('a sole voter detects that its data directory is outdated if other voters were added after the end of its log', () => {
+test('a sole voter detects that its data directory is reverted if other voters were added after the end of its log', () => {
   const own = soleMembership(nodeId('A'.repeat(16)), 'a:1');
   const addresses = new Map([...own.addresses, [peer, 'b:1']]);
   const two = { ...own, voters: [...own.voters, peer], addresses };
   const isOlder = (membership, index) => {
     const { starts } = started(() => {}, own);
     deliverReport(starts, peer, 'M', { membership, membershipAt: { index, term: 0 } });
-    return starts.isDataDirectoryOutdated;
+    return starts.isDataDirectoryReverted;
   };
   expect(isOlder(two, 5)).toBe(true);
   expect(isOlder(two, 0)).toBe(false);
@@ -289,7 +289,7 @@ test.each([
     (starts) => [deliverReport(starts, peer, 'N'), deliverReport(starts, peer, 'M')],
   ],
   ['may lack entries', (starts) => deliverReport(starts, peer, 'M', { isInDoubt: true })],
-  ['has discarded committed entries', (starts) => starts.onCommittedEntriesDiscarded()],
+  ['has discarded committed entries', (starts) => starts.onConflict('committed')],
 ])('the log does not count as continued by a peer that %s', (_, lose) => {
   const { starts } = started(() => {}, soleMembership(peer, 'b:1'));
   expect(starts.ownEntries).toBe('unknown');

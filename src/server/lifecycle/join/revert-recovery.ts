@@ -1,10 +1,10 @@
-// Handles a data directory that is an outdated copy, such as a restored volume or a VM snapshot.
+// Handles a reverted data directory, such as a restored volume or a VM snapshot.
 // The node stays passive until it has left the cluster under its old id. If the others need it for
 // a quorum, it continues instead and assumes that its log may lack acknowledged entries. The same
 // steps serve a node whose entries the others have lost, except that it cannot continue with its log.
 import { getAdvice, type Lineage, limits } from '../../../base/index.ts';
 import { pause } from '../../../io/async/index.ts';
-import type { Node, OlderCopyPlan } from '../../node/index.ts';
+import type { Node, RecoveryPlan } from '../../node/index.ts';
 import { queryWithLeader, scaleTimeout } from '../query.ts';
 import { configuredAddresses, type InstanceDeps } from '../types.ts';
 import { WaitLogger } from '../wait-logger.ts';
@@ -18,28 +18,28 @@ const removeTimeoutMs = 3000;
  */
 const removalAttemptsMax = 3;
 
-export type OlderCopyOutcome =
+export type RecoveryOutcome =
   | {
       readonly kind: 'leave';
       readonly joinAddresses: readonly string[];
       readonly lineage: Lineage | null;
     }
   | { readonly kind: 'stayOut'; readonly error: PermanentRemovalError }
-  | Extract<OlderCopyPlan, { kind: 'resume' }>;
+  | Extract<RecoveryPlan, { kind: 'resume' }>;
 
 /** Resolves to the decision on how this node continues, or to `null` if `signal` aborts. */
-export async function resolveOlderCopy(
+export async function recoverFromRevert(
   node: Node,
   deps: InstanceDeps,
   known: Lineage | null,
   signal: AbortSignal,
-): Promise<OlderCopyOutcome | null> {
+): Promise<RecoveryOutcome | null> {
   const { env, logger } = deps;
   const waitLogger = new WaitLogger(env.clock, logger);
   let isOnlyInstance = false;
   let attempts = 0;
   while (!signal.aborted) {
-    const plan = node.olderCopyPlan(attempts >= removalAttemptsMax);
+    const plan = node.planRecovery(attempts >= removalAttemptsMax);
     const joinAddresses = [
       ...new Set([...node.otherAddresses(), ...configuredAddresses(deps.options)]),
     ];
@@ -54,7 +54,7 @@ export async function resolveOlderCopy(
           // The original node may still be running under this id. Give the other members time to
           // report it.
           await pause(env.clock, limits.startConfirmMs, signal);
-          const { kind } = node.olderCopyPlan();
+          const { kind } = node.planRecovery();
           isOnlyInstance = kind !== 'wait' && kind !== 'yield';
           if (!isOnlyInstance) break;
         }
