@@ -61,7 +61,8 @@ export function checkQueue(
     if (addedAtMs !== null && !hasFinished && !stored.has(id))
       fail('was acknowledged, but is lost');
     if (isRefused && (runs.length > 0 || stored.has(id))) fail('was refused, but has been added');
-    const peers = group === undefined ? [] : jobs.filter((other) => other.group === group);
+    const peers =
+      group === undefined && !isInSequence ? [] : jobs.filter((other) => other.group === group);
     if (delayMs > 0 && runs.length > 0) counts.queueDelays++;
     for (const [i, { startedAtMs }] of runs.entries()) {
       counts.queueRuns++;

@@ -874,14 +874,9 @@ export class Namespace {
     checkString(path, 'path');
     checkAbsolute(path);
     const root = new Namespace(this.#components, new PathPrefix());
-    const { pendingWork } = this.#requests;
-    const deps = root.#createJobDeps();
-    return openQueue({
-      client: root,
-      deps,
-      path: this.#prefix.prependToDirectory(path),
-      pendingWork,
-    });
+    const site = { client: root, pendingWork: this.#requests.pendingWork };
+    const absolute = this.#prefix.prependToDirectory(path);
+    return openQueue({ ...site, deps: root.#createJobDeps(), path: absolute });
   }
 
   /**

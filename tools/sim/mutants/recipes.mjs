@@ -178,8 +178,8 @@ export const recipes = [
   {
     id: 'queue-trusts-own-clock',
     bug: "a dispatcher does not check a due time against the node's clock",
-    wanted: { queues: true },
     file: 'src/client/jobs/queue/time.ts',
+    test: 'test/client/jobs/queue/work.test.ts',
     edits: [['slowMs: Math.min(localMs, minMs)', 'slowMs: localMs']],
   },
   {

@@ -29,8 +29,8 @@ const dispatcherLengthMs = 2000;
 export function openQueue<Data>(site: QueueSite): Queue<Data> {
   const { path } = site;
   if (parsePath(path) === null) throw badPathError(path, pathSyntaxHint);
-  if (locateQueueFile(toQueuePath(path, 'marker'))?.queue !== path)
-    throw badPathError(path, 'a queue cannot be below /etcd or a directory named ".queue"');
+  if (/^\/ctl(\/|$)/.test(path) || locateQueueFile(toQueuePath(path, 'marker'))?.queue !== path)
+    throw badPathError(path, 'a queue cannot be below /ctl, /etcd or a directory named ".queue"');
   const producer = new Producer(site);
   return {
     // `items.map(queue.add)` also passes an index.

@@ -14,9 +14,16 @@ export type AddOptions = {
   readonly delayMs?: number | undefined;
 };
 
+/** The type of a value after it has been stored as JSON, in which a `Date` is a string. */
+export type AsJson<Value> = Value extends { toJSON(): infer Json }
+  ? Json
+  : Value extends object
+    ? { [Key in keyof Value]: AsJson<Value[Key]> }
+    : Value;
+
 /** One attempt at a job of a queue. */
 export type QueueJob<Data = unknown> = {
-  readonly data: Data;
+  readonly data: AsJson<Data>;
   readonly group: string | undefined;
   readonly jobId: string | undefined;
   /** 1 at first, and one more after each attempt that has failed. */

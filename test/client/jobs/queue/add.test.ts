@@ -159,9 +159,14 @@ it.each([
   expect(scene.world.of('transact')).toEqual([]);
 });
 
-it.each(['q', '/q/', '/a b', '/q/.queue/ready', '/etcd/q'])('refuses the path %s', (path) => {
-  expect(() => scene.client.queue(path)).toThrow(expect.objectContaining({ code: 'ERR_BAD_PATH' }));
-});
+it.each(['q', '/q/', '/a b', '/q/.queue/ready', '/etcd/q', '/ctl/q'])(
+  'refuses the path %s',
+  (path) => {
+    expect(() => scene.client.queue(path)).toThrow(
+      expect.objectContaining({ code: 'ERR_BAD_PATH' }),
+    );
+  },
+);
 
 it.each([
   { concurrency: 0 },
