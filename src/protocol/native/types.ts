@@ -297,7 +297,10 @@ export type HistoryPage = {
   readonly reader: Omit<WrittenBy, 'time'>;
   /** The expiries up to this one have passed. Later ones may have, too. Absent from the nodes of 0.11.0. */
   readonly passedExpiry?: number | undefined;
-  /** Present only with `allowsBusyGaps`, if versions of selected files are missing after `after`. */
+  /**
+   * Present only with `allowsBusyGaps`, if versions of selected files are missing after `after`. A gap
+   * named `...` stands for the files that came and went in its directory.
+   */
   readonly busy?:
     | {
         /** Each file lacks writes from revision `first` to `last`, which may be beyond this page. */
