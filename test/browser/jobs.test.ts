@@ -1,8 +1,8 @@
 // @slow
 // The Jobs page of the web view, in a real browser.
 import { beforeAll, describe, expect, test } from 'vitest';
+import { openQueueFiles } from '../client/jobs/queue/queue-files.ts';
 import { storeJobStates } from '../support/job-states.ts';
-import { openQueueFiles } from '../support/queue-files.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 import { expectAccessible, secrets, TestConsole } from './support/console.ts';
 import { expectToFit, row } from './support/reports.ts';

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { create, createJobSource } from '../../../src/client/index.ts';
 import { readJobs } from '../../../src/core/jobs/index.ts';
-import { openQueueFiles } from '../../support/queue-files.ts';
+import { openQueueFiles } from '../../client/jobs/queue/queue-files.ts';
 import { useRealNode } from '../real-node.ts';
 
 const { address, client, run } = useRealNode();

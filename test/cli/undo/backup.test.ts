@@ -6,8 +6,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { doozer } from '../../../src/cli/doozer/main.ts';
 import { type Client, put } from '../../../src/client/connect/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
+import { openQueueFiles } from '../../client/jobs/queue/queue-files.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
-import { openQueueFiles } from '../../support/queue-files.ts';
 import { eventually, until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 

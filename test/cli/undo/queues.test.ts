@@ -2,7 +2,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { describeChanges } from '../../../src/operations/history/changes.ts';
 import { readLatestChanges } from '../../../src/operations/history/pages.ts';
-import { openQueueFiles } from '../../support/queue-files.ts';
+import { openQueueFiles } from '../../client/jobs/queue/queue-files.ts';
 import { useRealNode } from '../real-node.ts';
 
 const { client, run } = useRealNode();

@@ -1,5 +1,5 @@
 // Writes the files of a queue as its producers and workers do, so that a test can stop at any state.
-import { create, del, put } from '../../src/client/index.ts';
+import { create, del, put } from '../../../../src/client/index.ts';
 
 export function openQueueFiles(client, queue: string) {
   const root = `${queue}/.queue`;
