@@ -140,8 +140,9 @@ import {
   type LockOptions,
   observe,
   type QueueClient,
-  QueueEntry,
+  type QueueEntry,
   readFirstPage,
+  resumeLock,
   runWithLock,
   tryLock,
   withQueueTimeout,
@@ -735,20 +736,7 @@ export class Namespace {
     options: CallOptions = {},
   ): Promise<Lock | null> {
     const captured = captureOptions(options, callRules);
-    const { path, token } = noted;
-    checkString(path, 'path');
-    checkInteger(token, 'token');
-    const id = toLeaseId(noted.lease);
-    const leftMs = await this.renew(id, captured);
-    const goodUntilMs = this.#requests.deps.clock.now() + (leftMs ?? 0);
-    const report = leftMs === null ? null : await this.#leases.getReport(id, captured);
-    const file = report && (await this.get(path, captured));
-    if (report === null || file?.created !== token) return null;
-    return QueueEntry.resume(
-      this.#lockQueueClient,
-      { path, token },
-      this.#leases.createHeldLease(id, report.lengthMs, goodUntilMs, true),
-    );
+    return resumeLock(this.#lockQueueClient, this.#leases, noted, captured);
   }
 
   /**

@@ -35,3 +35,4 @@ export {
 } from './queue.ts';
 export { childPath, readFirstPage } from './queue-search.ts';
 export { withQueueTimeout } from './queue-timeout.ts';
+export { resumeLock } from './resume.ts';

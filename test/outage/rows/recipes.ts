@@ -1,10 +1,7 @@
-// The programs in docs/guides/recipes. A row's name starts with its recipe.
-import { expect } from 'vitest';
 import { locateRecipe } from '../../recipes/run.ts';
-import { eventually } from '../../support/until.ts';
 import { checkRead } from '../rules.ts';
 import type { Outage } from '../table.ts';
-import { type Rows, type Tools, untilEnded, untilNotQuiet } from './kinds.ts';
+import { type Rows, type Tools, untilNotQuiet } from './kinds.ts';
 import { hasFailed, type Program, startAround, startScript } from './programs.ts';
 
 const startRecipe = (tools: Tools, name: string, ...args: string[]) =>

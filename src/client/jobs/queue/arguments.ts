@@ -126,6 +126,7 @@ function rejectLossy(this: Record<string, unknown>, key: string, value: unknown)
 function describeLoss(original: unknown, value: unknown, isElement: boolean): string | null {
   if (ArrayBuffer.isView(original)) return 'binary';
   if (value === undefined) return isElement ? 'undefined' : null;
+  // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
   if (value === null) return original instanceof Date ? 'an invalid date' : null;
   if (typeof value === 'number') return Number.isFinite(value) ? null : String(value);
   if (typeof value === 'string' || typeof value === 'boolean') return null;

@@ -1,12 +1,12 @@
 import { limits, type NodeId } from '../../../base/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
+import type { RevertGuard } from '../reverts/revert-guard.ts';
 import type { SnapshotReceiver } from '../snapshots/receiver.ts';
 import type { SnapshotSender } from '../snapshots/sender.ts';
 import type { SnapshotWriter } from '../snapshots/writer.ts';
 import type { Divergence } from './digest-comparison.ts';
 import type { DigestExchange } from './digest-exchange.ts';
-import type { RevertGuard } from '../reverts/revert-guard.ts';
 
 export type QuarantineDeps = CommonDeps & {
   readonly applier: Applier;

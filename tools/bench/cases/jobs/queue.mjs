@@ -1,15 +1,15 @@
 // Measures the queue against BullMQ and pg-boss, and what it costs a cluster and its other clients.
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { pause, poll } from '../../lib/rig.mjs';
-import { readCpuSeconds, sum } from '../kernel.mjs';
-import { runLoad } from '../load.mjs';
-import { connectTo } from '../nodes.mjs';
-import { start } from '../processes.mjs';
-import { quantile } from '../statistics.mjs';
-import { startCluster } from '../systems/start.mjs';
+import { pause, poll } from '../../../lib/rig.mjs';
+import { readCpuSeconds, sum } from '../../kernel.mjs';
+import { runLoad } from '../../load.mjs';
+import { connectTo } from '../../nodes.mjs';
+import { start } from '../../processes.mjs';
+import { quantile } from '../../statistics.mjs';
+import { startCluster } from '../../systems/start.mjs';
 
-const program = join(import.meta.dirname, '../programs/queue-client.mjs');
+const program = join(import.meta.dirname, '../../programs/queue-client.mjs');
 const workerCount = 3;
 const jobsPerSecondOfRound = 2000;
 const warmJobCount = 10_000;

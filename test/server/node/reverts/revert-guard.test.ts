@@ -5,14 +5,14 @@ import {
   emptyMembership,
   nodeId,
   soleMembership,
-} from '../../../src/base/index.ts';
+} from '../../../../src/base/index.ts';
 import {
   decodeStartsReport,
   emptyRevertRecord,
   encodeStartsReport,
-} from '../../../src/protocol/index.ts';
-import { RevertGuard } from '../../../src/server/node/reverts/revert-guard.ts';
-import { componentsWith } from './support.ts';
+} from '../../../../src/protocol/index.ts';
+import { RevertGuard } from '../../../../src/server/node/reverts/revert-guard.ts';
+import { componentsWith } from '../support.ts';
 
 const peer = nodeId('B'.repeat(16));
 /** Waits for pending saves and their callbacks. */

@@ -1,11 +1,11 @@
 // Measures the report of the jobs in a large tree, and the clock of a test cluster.
 import { dirname, join } from 'node:path';
-import { poll } from '../../lib/rig.mjs';
-import { writeFiles } from '../files.mjs';
-import { loadModule } from '../load-module.mjs';
-import { connectTo, nodeEnv } from '../nodes.mjs';
-import { runForOutput } from '../processes.mjs';
-import { startCluster } from '../systems/start.mjs';
+import { poll } from '../../../lib/rig.mjs';
+import { writeFiles } from '../../files.mjs';
+import { loadModule } from '../../load-module.mjs';
+import { connectTo, nodeEnv } from '../../nodes.mjs';
+import { runForOutput } from '../../processes.mjs';
+import { startCluster } from '../../systems/start.mjs';
 
 const jobCount = 1000;
 

@@ -1,8 +1,8 @@
 // Enumerates every input of the decision about reverts. Entries are lost if a node follows a log that lacks them, leaves
 // although only it has them, or deletes the copy that it has set aside.
 import { expect, test } from 'vitest';
-import { decide } from '../../../src/server/node/reverts/decide.ts';
-import { hasStopped, standings } from '../../../src/server/node/reverts/state.ts';
+import { decide } from '../../../../src/server/node/reverts/decide.ts';
+import { hasStopped, standings } from '../../../../src/server/node/reverts/state.ts';
 
 const flag = [false, true];
 const duplicate = [null, 'suspected', 'certain'];

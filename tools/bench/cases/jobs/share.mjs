@@ -1,9 +1,9 @@
 // Fifty workers share a job. They run in this process, each with its own connection.
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { poll } from '../../lib/rig.mjs';
-import { connectTo } from '../nodes.mjs';
-import { startCluster } from '../systems/start.mjs';
+import { poll } from '../../../lib/rig.mjs';
+import { connectTo } from '../../nodes.mjs';
+import { startCluster } from '../../systems/start.mjs';
 
 const workerCount = 50;
 /** Longer than the interval between two renewals of the default lease. */
