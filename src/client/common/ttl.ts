@@ -5,7 +5,7 @@ import { checkInteger } from './arguments.ts';
 export type TtlOptions = {
   /**
    * Deletes the file after this time, such as `'30s'` or `'7d'`, unless it is written again. The file
-   * outlives the client. Time during which the cluster is down does not count.
+   * outlives the client. The time also runs while the cluster is down.
    */
   readonly ttl?: string;
   /** Like `ttl`, in milliseconds. */
