@@ -121,10 +121,12 @@ describe('the package, installed into an empty project', () => {
         ClusterError: ['ERR_TIMEOUT', 'late'],
         InvalidValueError: [[]],
         RejectedConfigError: ['/a.json', { programs: [], unchecked: [] }],
+        RetryLaterError: ['later', { delay: '1s' }],
+        UnrecoverableError: ['never'],
       };
       const classes = copies.flatMap((copy) =>
         Object.entries(copy.default ?? copy).filter(([, value]) => value?.prototype instanceof Error));
-      assert.equal(new Set(classes.map(([, type]) => type)).size, 6);
+      assert.equal(new Set(classes.map(([, type]) => type)).size, 10);
       for (const [name, type] of classes) {
         class Own extends type {}
         for (const [otherName, other] of classes)

@@ -1,4 +1,4 @@
-import { isRecord } from '../../../base/index.ts';
+import { isRecord, shareErrorClass } from '../../../base/index.ts';
 import { captureOptions } from '../../common/index.ts';
 import { isDelay, parseDelay } from './arguments.ts';
 import type { AddOptions } from './types.ts';
@@ -25,6 +25,9 @@ export class RetryLaterError extends Error {
     this.delayMs = parseDelay(delay);
   }
 }
+
+shareErrorClass(UnrecoverableError, 'UnrecoverableError');
+shareErrorClass(RetryLaterError, 'RetryLaterError');
 
 /** Returns the delay that an error asks for. It goes by the name, because another copy of the library may have made it. */
 export function findOwnDelay(error: unknown): number | 'never' | null {
