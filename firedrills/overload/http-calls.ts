@@ -29,6 +29,7 @@ export const mainRoutes: readonly Route[] = [
   ['GET /v1/watch?glob=/hot/*&wait=60s', { isStream: true }],
   ['POST /v1/transaction', { body: toTransaction({ operation: 'set', path: '/written', body: `${largeValue}` }) }],
   ['POST /v1/transaction?', { body: toTransaction({ operation: 'get', path: '/large/0' }) }],
+  ['POST /v1/queue/overload', { body: JSON.stringify({ data: `${smallValue}`, jobId: 'one' }) }],
   ['DELETE /v1/leases/999999999', { allowedErrors: /ERR_NO_LEASE/ }],
   ['POST /v1/keys/http?n=1000000', { mayHaveNoResult: true }],
   ['GET /v1/agent/self'],

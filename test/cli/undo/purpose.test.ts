@@ -47,7 +47,13 @@ describe('the list', () => {
     for (const value of '12') await run(`put ${dir}/a ${value}`);
     const last = await client().revision();
     await run(`undo ${dir} --to ${revision} -y`);
-    expect((await list()).at(-1).undoes).toBe(`${revision + 1}-${last}`);
+    // The range ends at the latest revision, which may be a write of the node itself.
+    const [from, to] = (await list()).at(-1).undoes.split('-').map(Number);
+    expect([from, to >= last, to < (await client().revision())]).toEqual([
+      revision + 1,
+      true,
+      true,
+    ]);
     await run(`undo ${dir} --change ${revision} -y`);
     expect(await read(dir)).toEqual({});
     expect((await list()).map(({ undone }) => undone)).toEqual([

@@ -59,7 +59,7 @@ export class Quarantine {
     const { ownDivergence } = digestExchange.comparison;
     // Two histories can use the same terms, so that only the states show their difference.
     if (ownDivergence !== null && revertGuard.isLogContested)
-      return revertGuard.onContestedEntriesOutvoted();
+      return revertGuard.onConflict('contested');
     if (this.#divergence === null && ownDivergence !== null) this.#enter(ownDivergence);
     if (this.#divergence !== null) this.#stepDownAndRequestSnapshot(this.#divergence);
   }

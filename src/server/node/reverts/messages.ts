@@ -2,9 +2,9 @@ import type { NodeId } from '../../../base/index.ts';
 import type { LinkRefusal, StopCause } from './decide.ts';
 
 export const stopReasons: Readonly<Record<StopCause, string>> = {
-  lackedStart: 'this data directory was reverted: the node has run since the copy was made',
+  lackedStart: 'this data directory is reverted: the node has run since the copy was made',
   forgottenVoters:
-    'this data directory was reverted: the node has added other voters since the copy was made',
+    'this data directory is reverted: the node has added other voters since the copy was made',
   duplicate: 'another node is running on a copy of this data directory',
   separateCopies:
     'this node and other members have run in separate copies of the cluster, and this data directory may hold acknowledged writes that they lack',
