@@ -15,7 +15,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 50
+    timeout-minutes: 85
     strategy:
       fail-fast: false
       matrix:
