@@ -46,8 +46,11 @@ const filesPerEntryMax = 128;
 const entriesPerRoundMax = 32;
 /** A round of this size hardly delays other writes. */
 const filesPerRoundMin = 32;
-/** Deleting this many files takes a small part of a millisecond, so a slow disk need not slow the deletions. */
-const filesPerRoundMs = 16;
+/**
+ * Keeps a slow disk from slowing the deletions. Even a slow processor must delete this many files in well under a
+ * millisecond, or each round of a burst would be longer than the last.
+ */
+const filesPerRoundMs = 4;
 /** Once files are this late, the end of a burst matters more than the latency of other writes. */
 const lateMsMin = 22_000;
 const filesPerLateRoundMin = 2048;
