@@ -182,6 +182,7 @@ export class SimCluster {
       minVoters: shape.silenceMs === 0 ? 1 : shape.minVoters,
       hasOperatorShrunkCluster: () => this.hasOperatorShrunkCluster,
       wasRolledBack: (id) => this.rollbackChecker.wasRolledBack(id),
+      mayRemoveItself: (id) => this.rollbackChecker.mayRemoveItself(id),
       hasStayedReachable: (id) => this.#hasStayedReachable(id),
       mayHaveLostData: (id) => this.#nodesThatLostData.has(id),
       // A node answers without a quorum after the request timeout, measured on a clock that may be

@@ -463,7 +463,7 @@ export class Machine {
       (level: string): Logger['info'] =>
       (fields, message) => {
         if (this.#process !== process) return;
-        if (message === 'role changed' || message === 'voters changed') {
+        if (level === 'error' || message === 'role changed' || message === 'voters changed') {
           const watched = this.#observedInstance;
           if (watched !== null) watched.isStatusReportDue = true;
         }

@@ -49,6 +49,8 @@ export type CheckersDeps = {
   readonly hasOperatorShrunkCluster: () => boolean;
   /** Whether this node was ever rolled back to an outdated copy of its data directory. */
   readonly wasRolledBack: (node: NodeId) => boolean;
+  /** Whether a revert, its own or a peer's, may make this node request its own removal. */
+  readonly mayRemoveItself: (node: NodeId) => boolean;
   /** Whether this node was reachable by its peers throughout the run. */
   readonly hasStayedReachable: (node: NodeId) => boolean;
   /**

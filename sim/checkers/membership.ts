@@ -16,11 +16,10 @@ export type MembershipRules = {
   readonly minVoters: number;
   /** Whether an operator requested a smaller cluster. */
   readonly hasOperatorShrunkCluster: () => boolean;
-  /**
-   * Whether the node was rolled back to an outdated copy of its data directory. It then requests its
-   * own removal.
-   */
+  /** Whether the node was rolled back to an outdated copy of its data directory. */
   readonly wasRolledBack: (id: NodeId) => boolean;
+  /** Whether a revert, its own or a peer's, may make the node request its own removal. */
+  readonly mayRemoveItself: (id: NodeId) => boolean;
   /** Whether the node was reachable by its peers throughout the run. */
   readonly hasStayedReachable: (id: NodeId) => boolean;
 };
@@ -161,8 +160,12 @@ export class MembershipChecker {
     counts.demotions += left.filter((id) => membersAfter.includes(id)).length;
     if (after.voters.length >= before.voters.length) return;
     counts.shrinks++;
-    const { minVoters, hasOperatorShrunkCluster, wasRolledBack } = this.#rules;
-    if (after.voters.length >= minVoters || hasOperatorShrunkCluster() || left.some(wasRolledBack))
+    const { minVoters, hasOperatorShrunkCluster, mayRemoveItself } = this.#rules;
+    if (
+      after.voters.length >= minVoters ||
+      hasOperatorShrunkCluster() ||
+      left.some(mayRemoveItself)
+    )
       return;
     throw new Violation(
       'membership',
@@ -175,8 +178,8 @@ export class MembershipChecker {
    * its peers as unresponsive.
    */
   #checkDemotion(entry: SeenEntry, id: NodeId): void {
-    const { hasOperatorShrunkCluster, hasStayedReachable: isAlwaysReachable } = this.#rules;
-    if (hasOperatorShrunkCluster() || !isAlwaysReachable(id)) return;
+    const { hasOperatorShrunkCluster, hasStayedReachable, mayRemoveItself } = this.#rules;
+    if (hasOperatorShrunkCluster() || !hasStayedReachable(id) || mayRemoveItself(id)) return;
     throw new Violation(
       'membership',
       `${id} loses its vote at ${formatPosition(entry)} without an operator's request, although it was always reachable`,

@@ -49,6 +49,8 @@ export class RollbackChecker implements NodeObserver {
   readonly #now: () => number;
   /** Nodes that have ever run on an outdated copy. */
   readonly #rolledBackNodes = new Set<NodeId>();
+  /** Nodes that have stopped serving because of a revert, which may be a peer's. */
+  readonly #stoppedNodes = new Set<NodeId>();
   readonly #runningInstances = new Set<InstanceId>();
   readonly #commitIndexAtStart = new WeakMap<InstanceId, number>();
   /** When each node last reported that its log may have lost entries. */
@@ -90,6 +92,11 @@ export class RollbackChecker implements NodeObserver {
 
   wasRolledBack(id: NodeId): boolean {
     return this.#rolledBackNodes.has(id);
+  }
+
+  /** A node whose entries conflict after a peer's revert leaves too. Without any revert, no node may. */
+  mayRemoveItself(id: NodeId): boolean {
+    return this.wasRolledBack(id) || (this.#rolledBackNodes.size > 0 && this.#stoppedNodes.has(id));
   }
 
   /** Captures the state of the data directory of `id` on `machine`, which may itself be a copy. */
@@ -341,6 +348,7 @@ export class RollbackChecker implements NodeObserver {
   };
 
   readonly onStatus = (instanceId: InstanceId, status: NodeStatus): void => {
+    if (status.isDataDirectoryReverted) this.#stoppedNodes.add(instanceId.node);
     if (status.raft.suspect !== null) this.#suspectedLossAtMs.set(instanceId.node, this.#now());
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onStatus(instanceId, status);
   };

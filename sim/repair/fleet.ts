@@ -52,6 +52,7 @@ export class Fleet {
       minVoters: this.options.minVoters,
       hasOperatorShrunkCluster: never,
       wasRolledBack: never,
+      mayRemoveItself: never,
       hasStayedReachable: never,
       mayHaveLostData: never,
       mayHaveSkippedQuorum: never,

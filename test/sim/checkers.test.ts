@@ -44,6 +44,7 @@ test('bounds: detects a membership with too many voters', () => {
       minVoters: 1,
       hasOperatorShrunkCluster: no,
       wasRolledBack: no,
+      mayRemoveItself: no,
       hasStayedReachable: no,
     };
     const node = new NodeModel(id('A'), 1, entries.sentinel);

@@ -194,6 +194,27 @@ describe('no alarm is raised', () => {
   );
 });
 
+test('an intact voter whose entries conflict after a revert may leave below the minimum of voters', async () => {
+  const script = await ScriptedCluster.of(3, { silenceMs: 60_000, minVoters: 3 });
+  const [name, reverted] = [...'ABC'].filter((each) => each !== script.leader);
+  const revertedId = script.id(reverted);
+  const copy = await copyAndRestart(script, reverted);
+  script.stop(reverted);
+  script.putBack(reverted, copy);
+  script.start(reverted);
+  await script.until(() => script.votes(reverted) && script.id(reverted) !== revertedId);
+  const id = script.id(name);
+  const { heartbeatAndTryActivate } = RevertGuard.prototype;
+  vi.spyOn(RevertGuard.prototype, 'heartbeatAndTryActivate').mockImplementation(function (nowMs) {
+    // A node knows the addresses of all members except its own.
+    const isIntact = !this.otherMemberAddresses().includes(script.machine(name).address);
+    if (isIntact && script.id(name) === id) this.onConflict('contested');
+    return heartbeatAndTryActivate.call(this, nowMs);
+  });
+  await script.until(() => script.votes(name) && script.id(name) !== id);
+  expect([...'ABC'].every((each) => script.votes(each))).toBe(true);
+});
+
 test('a node does not leave while its request to attach may still add it', async () => {
   const script = await ScriptedCluster.of(3);
   script.cluster.addMachine()?.start(['a:1']);

@@ -88,6 +88,7 @@ class TestNodeInstance {
         cluster.fatals.push(`${letter}: ${error instanceof Error ? error.message : error}`);
       },
       onRemovalNotice: (by) => this.toldRemovedBy.push(by),
+      onRevertedDataDirectory: () => {},
       onLineageChange: (known) => {
         this.lineage = known;
       },

@@ -1,5 +1,5 @@
 // Tests clusters in which some nodes have a corrupt tree (C1, C2).
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { nextIndex, utf8 } from '../../../src/base/index.ts';
 import {
   apply,
@@ -8,6 +8,7 @@ import {
   formatStateDigest,
   type TreeState,
 } from '../../../src/core/tree/index.ts';
+import { RevertGuard } from '../../../src/server/node/reverts/revert-guard.ts';
 import {
   Cluster,
   type ClusterOptions,
@@ -122,6 +123,20 @@ test('a follower with a corrupt tree is detected in an idle cluster and recovers
   await cluster.write('B', '/after', 'z');
   expect(cluster.body('B', '/after')).toBe('z');
   await onlyDiverged('', 5000);
+});
+
+test('a diverged node whose log is contested stops, and does not replace its state', async () => {
+  await make('ABC');
+  const isContested = vi.spyOn(RevertGuard.prototype, 'isLogContested', 'get');
+  onTestFinished(() => isContested.mockRestore());
+  isContested.mockReturnValue(true);
+  await corrupt('B');
+  await diverged('B');
+  await cluster.run(5000);
+  const hasStopped = (letter: string): boolean => cluster.status(letter).isDataDirectoryReverted;
+  expect([...'ABC'].filter(hasStopped)).toEqual(['B']);
+  expect(errors('B').join()).toContain('may lack writes that this node has acknowledged');
+  expect(cluster.body('B', '/rot')).toBe('rot');
 });
 
 test('the corrupt state is saved unchanged for inspection', async () => {

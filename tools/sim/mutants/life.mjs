@@ -167,6 +167,46 @@ export const life = [
     edits: [['else if (isLogContested(raft)) {', 'else if (false) {']],
   },
   {
+    id: 'stopped-peer-accepted',
+    bug: 'a node accepts the link of a peer that has stopped after a revert',
+    file: 'src/server/node/reverts/decide.ts',
+    test: 'test/server/node/reverts/decide.test.ts',
+    edits: [["facts.hasPeerStopped ? 'peerStopped' : null", 'null']],
+  },
+  {
+    id: 'fork-not-recorded',
+    bug: 'logs stay uncontested although a reverted peer has taken part',
+    file: 'src/server/node/reverts/decide.ts',
+    test: 'test/server/node/reverts/decide.test.ts',
+    edits: [[' || (peerLacksStart && hasPeerRun)', '']],
+  },
+  {
+    id: 'start-without-quorum',
+    bug: 'a restarted node takes part before a quorum has confirmed its start',
+    file: 'src/server/node/reverts/decide.ts',
+    test: 'test/server/node/reverts/decide.test.ts',
+    edits: [['noQuorum: false,', 'noQuorum: true,']],
+  },
+  {
+    id: 'needed-voter-leaves',
+    bug: 'a reverted voter leaves although the quorum needs it',
+    file: 'src/server/node/reverts/decide.ts',
+    test: 'test/server/node/reverts/decide.test.ts',
+    edits: [
+      [
+        "if (!isNeeded) return 'leave';",
+        "if (!isNeeded || otherVoters === 'unreported') return 'leave';",
+      ],
+    ],
+  },
+  {
+    id: 'contested-state-replaced',
+    bug: 'a diverged node replaces its state although its log is contested',
+    file: 'src/server/node/integrity/quarantine.ts',
+    test: 'test/server/node/digest-exchange.test.ts',
+    edits: [['ownDivergence !== null && revertGuard.isLogContested', 'false']],
+  },
+  {
     id: 'leaves-while-attaching',
     bug: 'a node leaves while its request to attach is pending, which then adds a dead spare',
     file: 'src/server/lifecycle/node-instance.ts',
