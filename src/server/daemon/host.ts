@@ -14,6 +14,8 @@ import { LogWriteTimes } from './timed-log.ts';
 
 /** How often the data directory is measured. */
 const measureEveryMs = 5000;
+/** Each file costs a wake-up, so a directory whose size has not changed skips this many measurements. */
+const skippedMeasurementsMax = 2;
 
 export type HostDeps = {
   readonly program?: ServerProgram | undefined;
@@ -68,11 +70,16 @@ export class ProcessHost implements Host {
     if (dataDirectory === null || this.#isStopped) return;
     const directory = resolve(dataDirectory);
     const readFreeBytes = createFreeSpaceReader(directory);
+    let measured: Awaited<ReturnType<typeof measureDataDirectory>> | null = null;
+    let skipsLeft = 0;
     const measure = async (): Promise<void> => {
-      const [freeBytes, measured] = await Promise.all([
-        readFreeBytes().catch(() => null),
-        measureDataDirectory(directory).catch(() => null),
-      ]);
+      const freeBytes = await readFreeBytes().catch(() => null);
+      if (skipsLeft-- <= 0) {
+        const before = measured?.dataBytes;
+        measured = await measureDataDirectory(directory).catch(() => null);
+        const isSettled = measured?.sizes.leftovers === 0 && measured.dataBytes === before;
+        skipsLeft = isSettled ? skippedMeasurementsMax : 0;
+      }
       this.#diskUsage = { freeBytes, dataBytes: null, ...measured };
     };
     await measure();

@@ -1,14 +1,21 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { BufferCollector } from '../../../src/io/system/buffer-collector.ts';
 
-test('checks only until a second has passed without a collection', () => {
+test('checks only until a second has passed without new buffers', () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const collector = new BufferCollector();
-  const countTimersAfter = (ms) => {
+  let bytes = 0;
+  const collector = new BufferCollector(() => bytes);
+  const countTimers = (newBytes, afterMs) => {
+    bytes += newBytes;
     collector.onGarbageCollected();
-    vi.advanceTimersByTime(ms);
+    vi.advanceTimersByTime(afterMs);
     return vi.getTimerCount();
   };
-  expect([900, 900, 1000, 900].map(countTimersAfter)).toEqual([1, 1, 0, 1]);
+  expect(countTimers(10_000, 0)).toBe(0);
+  expect(countTimers(1e6, 900)).toBe(1);
+  expect(countTimers(1e6, 900)).toBe(1);
+  expect(countTimers(10_000, 100)).toBe(0);
+  expect(countTimers(10_000, 0)).toBe(0);
+  expect(countTimers(1e6, 0)).toBe(1);
 });
