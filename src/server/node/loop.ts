@@ -30,6 +30,15 @@ const replyFirstEntriesMax = 4;
 const writeFirstEntriesMax = 96;
 
 /**
+ * Every later write waits for a backlog of entries. A slice therefore lasts as long as the other work since the
+ * previous one, such as encoding the large responses of the entries that it applied.
+ */
+function chooseApplySliceMs(entryCount: number, pausedMs: number): number {
+  if (entryCount <= limits.smallBatchEntriesMax) return limits.smallBatchSliceMs;
+  return Math.min(Math.max(limits.applySliceMs, pausedMs), limits.smallBatchSliceMs);
+}
+
+/**
  * Drives the Raft core. Each iteration steps the queued inputs, takes the core's output, then
  * saves, sends, applies and replies. Inputs that arrive during an iteration wait for the next, so
  * an iteration is one group commit: many proposals, one sync, and one frame per peer.
@@ -60,6 +69,8 @@ export class Loop {
   #repliesToClientsBeforePeers = false;
   /** When the log write in progress started, on a clock that excludes stalls of this process. */
   #pendingSaveStartAwakeMs: number | null = null;
+  /** When the last slice ended, if it left entries to apply. */
+  #applyPausedAtMs: number | null = null;
 
   constructor(components: Components, notifications: Notifications) {
     this.#components = components;
@@ -319,10 +330,12 @@ export class Loop {
     // writes.
     if (!this.#repliesToClientsBeforePeers) outbox.flush();
     if (applier.applicableEntryCount === 0) return true;
-    const isSmall = applier.applicableEntryCount <= limits.smallBatchEntriesMax;
-    const endMs = clock.now() + (isSmall ? limits.smallBatchSliceMs : limits.applySliceMs);
+    const nowMs = clock.now();
+    const pausedMs = nowMs - (this.#applyPausedAtMs ?? nowMs);
+    const endMs = nowMs + chooseApplySliceMs(applier.applicableEntryCount, pausedMs);
     const isDone = applier.applyQueued(() => clock.now() >= endMs);
     this.#notifyWaiters();
+    this.#applyPausedAtMs = isDone ? null : clock.now();
     return isDone;
   }
 

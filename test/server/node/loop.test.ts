@@ -36,7 +36,8 @@ class LoopHarness {
   readonly failures: unknown[] = [];
   readonly saves: { resolve: () => void; reject: (error: Error) => void }[] = [];
   readonly reads = new Reads();
-  applies: (() => void) | null = null;
+  applies: ((isLate: () => boolean) => void) | null = null;
+  backlog = 1;
   slices = 0;
   applied = { index: logIndex(0), term: term(1) };
   readonly loop: Loop;
@@ -69,10 +70,12 @@ class LoopHarness {
         get applied() {
           return harness.applied;
         },
-        applicableEntryCount: 1,
-        applyQueued: () => {
+        get applicableEntryCount() {
+          return harness.backlog;
+        },
+        applyQueued: (isLate: () => boolean) => {
           note('apply');
-          this.applies?.();
+          this.applies?.(isLate);
           if (this.slices > 0) this.slices--;
           return this.slices === 0;
         },
@@ -212,6 +215,26 @@ test('applies a backlog over several iterations, yielding in between', async () 
   await harness.clock.round();
   expect(harness.journal.splice(0)).toEqual(['begin', 'step read 2', 'submit', 'apply']);
   expect((await harness.seen()).filter((what) => what === 'apply').length).toBe(2);
+});
+
+test('a slice of a backlog lasts as long as the other work since the previous one, within limits', async () => {
+  const harness = new LoopHarness();
+  let nowMs = 0;
+  const slicesMs: number[] = [];
+  harness.clock.now = () => nowMs;
+  harness.backlog = 2000;
+  harness.slices = 4;
+  harness.applies = (isLate) => {
+    const startMs = nowMs;
+    while (!isLate()) nowMs++;
+    slicesMs.push(nowMs - startMs);
+  };
+  harness.read(1);
+  for (const pauseMs of [100, 1, 12, 100]) {
+    nowMs += pauseMs;
+    await harness.clock.round();
+  }
+  expect(slicesMs).toEqual([4, 4, 12, 20]);
 });
 
 test('a failed save is fatal: nothing is reported or acknowledged, and the loop stops', async () => {
