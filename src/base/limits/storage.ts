@@ -46,6 +46,10 @@ export const storageLimits = {
   snapshotEveryBytes: 64 * mib,
   /** When a burst of writes ends, a log of this size is replaced by a snapshot, to speed up a restart. */
   burstLogBytesMin: 16 * mib,
+  /** A node with a small tree writes a snapshot after this many changes, which a restart replays in about a second. */
+  replayChangesMin: 10_000,
+  /** Such a snapshot starts at least this long after the previous one, so that it hardly slows a busy node. */
+  replaySnapshotGapMs: 5000,
   /**
    * An alarm is raised if syncs of the log repeatedly take this long. A leader sends no heartbeat
    * during a sync, so two such syncs plus the heartbeat interval add up to the shortest election

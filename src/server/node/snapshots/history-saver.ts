@@ -34,12 +34,17 @@ export class HistorySaver {
     this.#deps = deps;
   }
 
+  /** True if a request would not be postponed. */
+  get isReady(): boolean {
+    return this.#runningSave === null && this.#throttleTimer === null;
+  }
+
   /** Call when a snapshot of `state` is started. */
   request(state: TreeState): void {
     const { lineage } = state;
     if (lineage === null || !areEventsForUndo(this.#deps.options.eventSeconds)) return;
     this.#pendingRequest = { ...toHistoryEnd(state), lineage };
-    if (this.#runningSave === null && this.#throttleTimer === null) this.#startPending();
+    if (this.isReady) this.#startPending();
   }
 
   /** Completes any postponed save. No snapshot may start after this call. */

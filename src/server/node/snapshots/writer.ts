@@ -22,7 +22,10 @@ export type SnapshotWriterDeps = CommonDeps & {
   readonly snapshotStore: SnapshotStore;
   readonly snapshotSender: SnapshotSender;
   readonly snapshotReceiver: SnapshotReceiver;
-  readonly historySaver: { readonly request: (state: TreeState) => void };
+  readonly historySaver: {
+    readonly isReady: boolean;
+    readonly request: (state: TreeState) => void;
+  };
   readonly logReplay: { readonly isRunning: boolean };
   readonly values: Values;
   readonly valueMaintenance: {
@@ -62,6 +65,9 @@ const attemptsMax = 3;
  */
 export const entryCostBytes = 1000;
 
+/** Applying the changes since a snapshot must cost this many times as much as another snapshot. */
+const replayCostFactorMin = 8;
+
 /** A burst has ended after this many seconds in which the log grew at a small share of its peak rate. */
 const calmSecondsMin = 2;
 const calmRateShare = 1 / 8;
@@ -83,6 +89,8 @@ export class SnapshotWriter {
   /** The fastest growth of the log since the latest snapshot was started. */
   #peakBytesPerSecond = 0;
   #calmSeconds = 0;
+  /** The point from which a restart would replay the log, or `null` until entries are applied. */
+  #replayStart: { readonly index: LogIndex; readonly revision: number } | null = null;
   #runningWrite: Promise<void> | null = null;
   #startedAtMs = 0;
   /** The index of the latest snapshot that was started. */
@@ -134,6 +142,7 @@ export class SnapshotWriter {
   /** Call when a snapshot from the leader has replaced all committed entries. */
   onSnapshotInstalled(): void {
     this.#peakTreeBytes = 0;
+    this.#replayStart = null;
     this.#logBytesCoveredBySnapshot = this.#committedLogBytes;
   }
 
@@ -160,7 +169,9 @@ export class SnapshotWriter {
 
   /** Call after entries were applied. */
   onApplied(): void {
-    this.#peakTreeBytes = Math.max(this.#peakTreeBytes, stateUsage(this.#deps.applier.state));
+    const { applied, state } = this.#deps.applier;
+    this.#replayStart ??= { index: applied.index, revision: state.revision };
+    this.#peakTreeBytes = Math.max(this.#peakTreeBytes, stateUsage(state));
     this.#scheduleIfShrunk();
     this.#evictLog();
   }
@@ -197,9 +208,10 @@ export class SnapshotWriter {
     return hasGrown && this.#mayWrite && !this.#isBackingOff;
   }
 
-  /** Starts a snapshot when a burst has ended, so that a restart need not replay it. Call once a second. */
+  /** Starts a snapshot after a burst or many small changes, so that a restart need not replay them. Call once a second. */
   tick(): void {
     const { logReplay, raft, values } = this.#deps;
+    if (this.#isReplayCostly && this.#mayWrite && !this.#isBackingOff) this.startWrite();
     const bytes = this.#committedLogBytes - this.#logBytesAtLastTick;
     // A stalled disk or quorum is not the end of a burst.
     if (bytes === 0 && raft.lastPosition.index > raft.commitIndex) return;
@@ -211,6 +223,21 @@ export class SnapshotWriter {
     // Frequent short bursts must not rewrite a large state each time.
     const bytesMin = Math.max(limits.burstLogBytesMin, values.snapshotBytes / 2);
     if (this.appliedLogTailBytes >= bytesMin) this.startWrite();
+  }
+
+  /** Small changes take little of the log, but as long to replay as large ones. One entry can contain many. */
+  get #isReplayCostly(): boolean {
+    const { applier, clock, historySaver, logReplay } = this.#deps;
+    const start = this.#replayStart;
+    // After a crash, a snapshot whose history was postponed would have none.
+    if (start === null || logReplay.isRunning || !historySaver.isReady) return false;
+    if (clock.now() - this.#startedAtMs < limits.replaySnapshotGapMs) return false;
+    const { applied, state } = applier;
+    const changeCount = Math.max(applied.index - start.index, state.revision - start.revision);
+    return (
+      changeCount >= limits.replayChangesMin &&
+      changeCount * entryCostBytes >= replayCostFactorMin * stateUsage(state)
+    );
   }
 
   /** Without a snapshot, a restart, a new member and a replica would need memory for the deleted data. */
@@ -273,6 +300,7 @@ export class SnapshotWriter {
     this.#startedAfterShrinking = this.#hasTreeShrunkByHalf;
     this.#peakTreeBytes = stateUsage(applier.state);
     this.#peakBytesPerSecond = 0;
+    this.#replayStart = { index: meta.index, revision: applier.state.revision };
     this.#deps.historySaver.request(applier.state);
     this.#runningWrite = this.#writeAndCompactLog(applier.state, meta, this.#repairSnapshotIndexMin)
       .catch(owner.onFatalError)

@@ -8,7 +8,7 @@ import { FakeClock } from '../../../support/fake-clock.ts';
 import { FakeNodeStore } from '../../../support/fake-node-store.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
 import { entry, metaAt } from '../../wal/support.ts';
-import { componentsWith } from '../support.ts';
+import { componentsWith, treeOf } from '../support.ts';
 
 const bytesEach = encodedEntryLength(entry(100, 1));
 
@@ -26,6 +26,7 @@ function createWriter({
   state = emptyTree(),
   lastIndex = 200,
   logReplay = { isRunning: false },
+  isHistoryReady = true,
 } = {}) {
   const clock = new FakeClock();
   const store = new FakeNodeStore(clock);
@@ -69,6 +70,7 @@ function createWriter({
       },
       snapshotReceiver,
       logReplay,
+      historySaver: { isReady: isHistoryReady, request: () => {} },
       options: { snapshotEveryBytes: 26 * bytesEach, catchUpLogBytes: entriesKept * bytesEach },
       owner: { queueRaftInput: ({ compactThrough }) => compacted.push(compactThrough) },
     }),
@@ -136,6 +138,25 @@ test('writes a snapshot when a large burst ends, even if a trickle of writes con
   expect(isStartedAfter([16, 0, 0, 0], 201), 'a stall').toBe(false);
   expect(isStartedAfter([8, 8, 8, 8]), 'a steady load').toBe(false);
   expect(isStartedAfter([8, 0, 0, 0]), 'a small burst').toBe(false);
+});
+
+test('writes a snapshot after many small changes, if the tree is small and the history can be saved', () => {
+  const { replayChangesMin: many, replaySnapshotGapMs: gapMs } = limits;
+  const isStartedAfter = ({ entries = 1, events = 0, waitMs = gapMs, ...options }) => {
+    const { applier, clock, writer } = createWriter(options);
+    writer.onApplied();
+    applier.applied = { index: 100 + entries };
+    applier.state = { ...applier.state, revision: applier.state.revision + events };
+    clock.now = () => waitMs;
+    writer.tick();
+    return writer.isBusy;
+  };
+  expect(isStartedAfter({ entries: many })).toBe(true);
+  expect(isStartedAfter({ events: many }), 'in one entry').toBe(true);
+  expect(isStartedAfter({ events: many - 1 }), 'few changes').toBe(false);
+  expect(isStartedAfter({ events: many, waitMs: gapMs - 1 }), 'too soon').toBe(false);
+  expect(isStartedAfter({ events: many, state: treeOf(20, 100_000) }), 'large tree').toBe(false);
+  expect(isStartedAfter({ events: many, isHistoryReady: false }), 'postponed history').toBe(false);
 });
 
 test('compacts the log that a snapshot covers, except for the part retained for lagging followers', async () => {
