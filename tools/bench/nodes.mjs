@@ -15,7 +15,7 @@ export const freeAddress = async () => (await freeAddresses(1))[0];
 
 /**
  * @param {{ folder: string, address: string, data: string, args?: string[], doozerd?: string,
- *   nodeArgs?: string[], env?: Record<string, string> }} plan
+ *   nodeArgs?: string[], env?: Record<string, string>, via?: string[] }} plan
  */
 export function startNode(plan) {
   const {
@@ -26,12 +26,14 @@ export function startNode(plan) {
     doozerd = ownDoozerd,
     nodeArgs = [],
     env = {},
+    via = [],
     ...rest
   } = plan;
   rejectUnknownOptions(rest);
   const words = [...nodeArgs, doozerd, '-l', address, '-w', 'false', '--data-dir', data, ...args];
   const log = join(folder, `${address.replace(':', '-')}.log`);
-  const node = start(process.execPath, words, {
+  const [program, ...programArgs] = [...via, process.execPath, ...words];
+  const node = start(program, programArgs, {
     ...{ cwd: folder, log, ipc: true },
     env: { ...nodeEnv, ...env },
   });

@@ -10,7 +10,7 @@ Runs each case for several rounds on three loopback nodes, with data on disk and
   --secs S            measured seconds per round (default 5)
   --peers             also run etcd and ZooKeeper; installs Debian's packages if they are missing
   --etcd PROGRAM      also run this etcd, such as "etcd" for the one on the PATH; installs what its client needs
-  --redis PROGRAM     also run this Redis in the cases that compare it, such as "redis-server"; needs Go
+  --redis PROGRAM     also run this Redis in the cases that compare it, such as "redis-server"
   --postgres PATH     also run this PostgreSQL server, for pg-boss in the case "queue"
   --paired DIST DIST  alternate between two builds, and report B relative to A
   --together          run the loads concurrently; best for comparing "node us" on a busy machine

@@ -20,7 +20,6 @@ export async function installPeers({ etcd, peers, redis }) {
   const packages = [
     ...(etcd === null ? [] : etcdClientPackages),
     ...(etcd === 'etcd' && !has('etcd', '--version') ? ['etcd-server'] : []),
-    ...(redis === null || has('go', 'version') ? [] : ['golang-go']),
     ...(redis === 'redis-server' && !has(redis, '--version') ? [redis] : []),
     ...(peers ? zooKeeperPackages : []),
   ];
@@ -53,7 +52,7 @@ export async function prepareLoadTools({ scratch, peers, load }) {
     dns: { name: 'dns-load (Node)', ...nodeProgram('dns-load') },
     watch: { name: 'watch-load (Node)', ...nodeProgram('watch-load') },
     ...(withEtcd && { etcd: { name: 'peerload (Go)', command: program, words: ['target=etcd'] } }),
-    ...(hasGo && { redis: { name: 'peerload (Go)', command: program, words: ['target=redis'] } }),
+    redis: { name: 'redis-load (Node)', ...nodeProgram('redis-load') },
     zookeeper: {
       name: 'ZkLoad (Java)',
       command: 'java',

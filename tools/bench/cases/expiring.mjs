@@ -1,7 +1,7 @@
 // Measures files with a `ttl` against plain files, etcd's leases and Redis.
 import { pause, poll } from '../../lib/rig.mjs';
 import { benchPath, writeFiles } from '../files.mjs';
-import { readMemory } from '../kernel.mjs';
+import { readCpuMs, readMemory, toNodeMemoryLimit } from '../kernel.mjs';
 import { runLoad, startLoad, summariseBins } from '../load.mjs';
 import { connectTo } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
@@ -9,14 +9,17 @@ import { getLoadTool, keys, warmSeconds } from './traffic.mjs';
 
 const valueBytes = 64;
 const daySeconds = 86_400;
-const laterWarmSeconds = 1;
+/** Each load is a new process, whose code V8 must optimise too. */
+const laterWarmSeconds = 4;
 const settleMs = 3000;
 /** The time for the other client's puts before the burst, beyond twice the time that the files take to write. */
 const burstLeadMs = 15_000;
 const burstTimeoutMs = 120_000;
 const idleMinutes = 2;
+const churn = { keysPerSecond: 1000, seconds: 100, ttlMs: 5000, memoryMib: 512 };
 
 const ratio = (key, most) => ({ key, unit: '', target: { most } });
+const getWarmSeconds = (isFirst) => (isFirst ? warmSeconds.first : laterWarmSeconds);
 const everyRound = (round) => async (stage) => ({ round: () => round(stage), close: () => {} });
 
 export const expiringCases = [
@@ -34,6 +37,16 @@ export const expiringCases = [
       ratio('restartRatio', 1.25),
     ],
     open: openMillion,
+  },
+  {
+    name: 'ttl-restart',
+    about: 'restart of a node of 512 MiB after 100 s of 1,000 short-lived keys a second',
+    systems: ['doozer'],
+    metrics: [
+      { key: 'restartMs', unit: 'ms', target: { most: 3000 } },
+      { key: 'cpuMs', unit: 'ms' },
+    ],
+    open: openChurned,
   },
   {
     name: 'ttl-burst',
@@ -60,9 +73,17 @@ export const expiringCases = [
 /** etcd grants a lease for each put. It has no counters, so it overwrites instead. */
 function writeCase(name, about, op, otherSystems = []) {
   const metrics = [
-    { key: 'opsPerS', unit: '/s', target: { than: 'etcd', least: 3 } },
+    {
+      key: 'opsPerS',
+      unit: '/s',
+      target: [
+        { than: 'etcd', least: 3 },
+        { than: 'redis', least: 0.5 },
+      ],
+    },
     { key: 'p99Ms', unit: 'ms' },
     { key: 'nodeUs', unit: 'us' },
+    { key: 'clientUs', unit: 'us' },
     ratio('costRatio', 1.25),
   ];
   const open = async (stage) => {
@@ -78,11 +99,16 @@ async function measureWrites({ options }, cluster, tool, spec) {
   const load = { ...common, ...spec, secs: options.secs };
   const { bins, ...taken } = await runLoad(tool, load, cluster.pids());
   if (taken.errors > 0) throw new Error(`${taken.errors} writes failed: ${taken.firstError}`);
-  return { ...taken, nodeUs: (taken.nodesCores / taken.opsPerS) * 1e6 };
+  const toUs = (cores) => (cores / taken.opsPerS) * 1e6;
+  return { ...taken, nodeUs: toUs(taken.nodesCores), clientUs: toUs(taken.loadCores) };
 }
 
-function measurePeer(stage, cluster, op) {
-  const spec = { op: op === 'count' ? 'put' : op, ttlSecs: daySeconds, warm: laterWarmSeconds };
+function measurePeer(stage, cluster, op, round) {
+  const spec = {
+    op: op === 'count' ? 'put' : op,
+    ttlSecs: daySeconds,
+    warm: getWarmSeconds(round === 0),
+  };
   return measureWrites(stage, cluster, stage.tools[cluster.system], spec);
 }
 
@@ -90,8 +116,7 @@ function measurePeer(stage, cluster, op) {
 async function compareWithPlain(stage, cluster, op, round) {
   const taken = new Map();
   for (const ttlSecs of round % 2 === 0 ? [0, daySeconds] : [daySeconds, 0]) {
-    const firstWarmSeconds = taken.size === 0 ? warmSeconds.first : warmSeconds.later;
-    const warm = round === 0 ? firstWarmSeconds : laterWarmSeconds;
+    const warm = getWarmSeconds(round === 0 && taken.size === 0);
     const tool = getLoadTool(stage, 'native');
     taken.set(ttlSecs, await measureWrites(stage, cluster, tool, { op, ttlSecs, warm }));
     await using client = await connectTo(...cluster.addresses);
@@ -137,6 +162,37 @@ async function measureRestart(cluster, count) {
   if (found !== count) throw new Error(`${found} of ${count} files exist after the restart`);
   await pause(settleMs);
   return { restartMs, ...readMemory(cluster.pids()[0]) };
+}
+
+/** The rounds share the node, and each adds a tenth of the load, because the time depends on the age of the last snapshot. */
+async function openChurned(stage) {
+  const cluster = await startCluster(stage, { voters: 1, via: toNodeMemoryLimit(churn.memoryMib) });
+  const round = async (n) => {
+    await writeShortLived(cluster, (churn.seconds * stage.options.filesPart) / (n === 0 ? 1 : 10));
+    const beganMs = performance.now();
+    await cluster.restart(0);
+    await cluster.healthy();
+    await using client = await connectTo(...cluster.addresses);
+    await client.set('/restarted', '');
+    return { restartMs: performance.now() - beganMs, cpuMs: readCpuMs(cluster.pids()) };
+  };
+  return { round, close: cluster.end };
+}
+
+/** Kills the node right after the last write. */
+async function writeShortLived(cluster, seconds) {
+  await using client = await connectTo(...cluster.addresses);
+  const terms = { ttlMs: churn.ttlMs, ifAbsent: true, timeoutMs: 60_000 };
+  const create = () => client.set(`/bench/${crypto.randomUUID()}`, 'v'.repeat(valueBytes), terms);
+  const beganMs = performance.now();
+  for (let count = 0; count < seconds * churn.keysPerSecond;) {
+    await pause(10);
+    const dueCount = Math.floor(((performance.now() - beganMs) / 1000) * churn.keysPerSecond);
+    const length = Math.min(dueCount - count, churn.keysPerSecond);
+    await Promise.all(Array.from({ length }, create));
+    count += length;
+  }
+  await cluster.members[0].kill();
 }
 
 async function withClient(stage, measure) {

@@ -5,12 +5,13 @@ import { poll, rejectUnknownOptions } from '../../lib/rig.mjs';
 import { connectWithSecret, freeAddress, startNode, waitUntilServing } from '../nodes.mjs';
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
-const planOptions = 'folder doozerd nodeArgs env args voters first etcd secret'.split(' ');
+const planOptions = 'folder doozerd nodeArgs env args voters first etcd secret via'.split(' ');
 
 /**
- * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first?, etcd?, secret? }. `doozerd` is
+ * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first?, etcd?, secret?, via? }. `doozerd` is
  * the build's launcher, and `args` are flags for every node. `first` is { address, data } if the first
- * node starts on existing data. With `etcd`, the nodes serve the etcd API on `etcdAddresses`.
+ * node starts on existing data. With `etcd`, the nodes serve the etcd API on `etcdAddresses`. `via` is a
+ * command prefix.
  */
 export async function startDoozer(plan) {
   const { folder, doozerd, nodeArgs = [], args = [], voters = memberCount, secret } = plan;
@@ -27,7 +28,7 @@ export async function startDoozer(plan) {
     const more = index === 0 ? [] : ['-a', addresses[0]];
     const address = addresses[index];
     const words = [...args, ...more, ...(plan.etcd ? ['--etcd', etcdAddresses[index]] : [])];
-    return startNode({ folder, address, data, args: words, doozerd, nodeArgs, env });
+    return startNode({ folder, address, data, args: words, doozerd, nodeArgs, env, via: plan.via });
   };
   const healthy = async () => {
     for (const [index, member] of members.entries())

@@ -20,7 +20,7 @@ const errorPause = time.Millisecond
 
 // load holds the parameters and the results of a run.
 type load struct {
-	target   string        // "doozer", "etcd" or "redis"
+	target   string        // "doozer" or "etcd"
 	addrs    []string      // HOST:PORT each; connection i goes to address i modulo their number
 	op       string        // put, get (linearizable), sget (local), mixed (90 gets, 10 puts), fill (each key once), create (new keys), watch and list (etcd)
 	clients  int           // connections
@@ -33,7 +33,7 @@ type load struct {
 	gap      time.Duration // the pause before each request
 	bins     bool          // report latencies per 100 ms
 	grouped  bool          // keys start at /bench/group-0000/item-0000, with 1,000 per group
-	ttlSecs  int           // etcd and Redis: the time to live of each written key
+	ttlSecs  int           // etcd: the time to live of each written key
 	certs    string        // etcd: the directory with ca.pem, cert.pem and key.pem for mutual TLS
 
 	value     []byte

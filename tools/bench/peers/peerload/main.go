@@ -1,4 +1,4 @@
-// peerload is a closed-loop load generator for the legacy doozer protocol, for Redis or, when built with the tag "etcd", for
+// peerload is a closed-loop load generator for the legacy doozer protocol or, when built with the tag "etcd", for
 // etcd. Each of `clients` connections keeps `depth` requests outstanding, and sends the next one when a response
 // arrives.
 //
