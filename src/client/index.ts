@@ -78,6 +78,7 @@ export type {
 } from './data/index.ts';
 export {
   adviseOnEtcdNamesakes,
+  Batcher,
   count,
   create,
   del,

@@ -1,5 +1,6 @@
 // Files, transactions, watches and `follow`. Start at `Watches` and `captureTransaction`. Watches resume
 // without gaps or duplicates (invariants W1, W2).
+export { Batcher, takeBatch, type Write } from './batcher.ts';
 export { BodyReader, Event, FileContent, WalkedFile, withLeftMs } from './bodies.ts';
 export { cancellableIterator } from './cancellable-iterator.ts';
 export { captureTransaction } from './capture-transaction.ts';

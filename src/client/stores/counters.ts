@@ -1,6 +1,7 @@
 // Counts hits in fixed windows. A visitor who has reached the limit costs a read for each hit, and no write.
-import { limits } from '../../base/index.ts';
-import { count, type Namespace, put, when } from '../index.ts';
+import { limits, must } from '../../base/index.ts';
+import { type Batcher, count, type Namespace, put, when } from '../index.ts';
+import { createBatcher } from './directory.ts';
 
 /** The hits of a window, and its remaining milliseconds, as @fastify/rate-limit names them. */
 export type Hits = { readonly current: number; readonly ttl: number };
@@ -34,17 +35,23 @@ export function checkWindow(windowMs: number): number {
 
 export class Counters {
   readonly #files: Namespace;
+  readonly #batcher: Batcher;
   readonly #fullByPath = new Map<string, FullWindow>();
 
   constructor(files: Namespace) {
     this.#files = files;
+    this.#batcher = createBatcher(files);
   }
 
   async add(path: string, rule: Rule): Promise<Hits> {
     const ttlMs = checkWindow(rule.windowMs);
     const rejected = this.#fullByPath.has(path) ? await this.#addIfFull(path, rule) : null;
     if (rejected !== null) return rejected;
-    const { leftMs, revision, value } = await this.#files.countInWindow(path, 1, { ttlMs });
+    const results = await this.#batcher.write({
+      compares: [],
+      ifTrue: [count(path, 1, { ttlMs })],
+    });
+    const [{ leftMs = ttlMs, revision, value }] = must(results, 'a count has no compares');
     const hits = { current: value, ttl: leftMs };
     if (value < rule.limit) return hits;
     const full = this.#fullByPath.get(path) ?? this.#recordFull(path, revision, leftMs);

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { getErrorCode, limits } from '../../base/index.ts';
-import { type Compare, type Namespace, put, when } from '../index.ts';
-import { openDirectory, report, toPath } from './directory.ts';
+import { type Batcher, type Compare, type Namespace, put, when } from '../index.ts';
+import { createBatcher, openDirectory, report, toPath } from './directory.ts';
 import {
   fingerprint,
   formatBody,
@@ -113,11 +113,13 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
   /** express-session assigns this. It gives the request a new id and an empty session. */
   declare generate: (request: ExpressRequest) => void;
   readonly #files: Namespace;
+  readonly #batcher: Batcher;
   #classes: ExpressClasses | undefined;
 
   constructor(files: Namespace) {
     super();
     this.#files = files;
+    this.#batcher = createBatcher(files);
   }
 
   get(id: string, callback: StoreCallback): void {
@@ -247,12 +249,12 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
     // An extension must not write old data over another request's change, which has extended the session anyway.
     const compares = isUnchanged ? [when.changed(path, '=', origin.revision)] : listCompares();
     const ttlMs = toTtlMs(isUnchanged ? lifeMs + getMarginMs(lifeMs) : lifeMs);
-    const ifTrue = [put(path, formatBody(id, session), { ttlMs })];
+    const ifTrue = [put(path, formatBody(id, session), { ttlMs })] as const;
     const endMs = Date.now() + ttlMs;
     if (origin !== null && !isUnchanged) origin.fingerprint = null;
-    const { revision, succeeded } = await this.#files.transact({ compares, ifTrue });
-    if (!succeeded) return isUnchanged;
-    const written = { path, revision, endMs, fingerprint: current };
+    const results = await this.#batcher.write({ compares, ifTrue });
+    if (results === null) return isUnchanged;
+    const written = { path, revision: results[0].revision, endMs, fingerprint: current };
     if (origin === null) attach(session, new Hidden(written));
     else Object.assign(origin, written);
     return true;

@@ -62,7 +62,7 @@ describe('express-rate-limit', () => {
       storeOptions: { limit: () => 1 },
     });
     const calls = await trace(app.directory, () => listStatuses(3, createVisitor(), app));
-    expect(calls).toEqual(['count', 'get', 'get']);
+    expect(calls).toEqual(['transact', 'get', 'get']);
   });
 
   test('refunds, reads and resets a key', async () => {

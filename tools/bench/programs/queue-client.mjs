@@ -84,6 +84,9 @@ const commands = {
   async settle() {
     await queue.settle?.();
   },
+  async trickle(count, pauseMs) {
+    for (let i = 0; i < count; i++) await queue.add(createData()).then(() => sleep(pauseMs));
+  },
   /** Does not wait for one add before the next is due. */
   async pace(count, everyMs) {
     const [adds, beganMs] = [[], nowMs()];

@@ -107,8 +107,13 @@ export class Backlog {
   async read(count: number, atLeast: number): Promise<void> {
     if (this.#maySearch) await this.#search(atLeast);
     const next = this.#turns.values().take(Math.min(count, pageNamesMax));
-    const empty = next.filter((group) => needsRead(group) && this.#deps.mayStart(group.name));
-    await Promise.all(empty.map((group) => this.#readGroup(group, atLeast)));
+    // A claim that ends with a page would stay small, because its places become free together.
+    const wanted = Math.min(count / this.#turns.size, this.#pageNames);
+    const short = next.filter(
+      ({ jobs, name, through }) =>
+        through !== null && jobs.length < wanted && this.#deps.mayStart(name),
+    );
+    await Promise.all(short.map((group) => this.#readGroup(group, atLeast)));
   }
 
   async #readGroup(group: Group, atLeast: number): Promise<void> {
@@ -120,8 +125,8 @@ export class Backlog {
       atLeast,
     });
     const names = page.filter((name) => name.startsWith(prefix));
-    group.jobs = names.filter(
-      (name) => this.#findGroup(name) !== null && !this.#deps.isClaimed(name),
+    group.jobs.push(
+      ...names.filter((name) => this.#findGroup(name) !== null && !this.#deps.isClaimed(name)),
     );
     group.through = names[limit - 1] ?? null;
   }

@@ -2,9 +2,9 @@
 import { getErrorCode, limits } from '../../../base/index.ts';
 import { formatClaim, parseClaim, toGroupPrefix } from '../../../core/jobs/index.ts';
 import { toQueuePath } from '../../../core/paths/index.ts';
-import { del, type FileContent, type Operation, put, when } from '../../data/index.ts';
+import { del, type FileContent, type Operation, put, takeBatch, when } from '../../data/index.ts';
 import { type Ending, type Room, toGroup } from './endings.ts';
-import { type QueueSite, takeBatch, toBaseName } from './site.ts';
+import { type QueueSite, toBaseName } from './site.ts';
 
 /** A claim as this process last saw it. */
 export type KnownClaim = {

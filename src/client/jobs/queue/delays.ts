@@ -15,9 +15,10 @@ import {
   type FileContent,
   type Operation,
   put,
+  takeBatch,
   when,
 } from '../../data/index.ts';
-import { listNames, takeBatch, toBaseName, type Work } from './site.ts';
+import { listNames, toBaseName, type Work } from './site.ts';
 import { type QueueTime, stampStepMs } from './time.ts';
 
 export type DelayPart = 'delayed' | 'held';

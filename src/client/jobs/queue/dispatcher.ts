@@ -8,7 +8,7 @@ import {
 } from '../../../core/jobs/index.ts';
 import { locateQueueFile, toQueuePath } from '../../../core/paths/index.ts';
 import { forwardAbort, onAbort } from '../../../io/async/index.ts';
-import { type Compare, create, del, type Event, when } from '../../data/index.ts';
+import { Batcher, type Compare, create, del, type Event, when } from '../../data/index.ts';
 import type { Rest } from '../test-clock.ts';
 import { Backlog } from './backlog.ts';
 import { type KnownClaim, Ledger, readClaimedJobs, toKnownClaim } from './claims.ts';
@@ -52,7 +52,7 @@ class Tally extends Map<string, number> {
 export class Dispatcher {
   readonly #work: Work;
   readonly #time: QueueTime;
-  readonly #guard: Compare;
+  readonly #batcher: Batcher;
   readonly #backlog: Backlog;
   readonly #delays: Delays;
   readonly #ended = new AbortController();
@@ -69,6 +69,8 @@ export class Dispatcher {
   readonly #inbox: (() => void)[] = [];
   #groupConcurrency = Number.POSITIVE_INFINITY;
   #revision = 0;
+  /** Places that become free while claims are written wait for them, and then share the next claim. */
+  #unansweredClaimCount = 0;
   #mayHaveOrphans = true;
   #isReclaiming = false;
   #isPromoting = false;
@@ -81,7 +83,10 @@ export class Dispatcher {
   constructor(work: Work, time: QueueTime, guard: Compare) {
     this.#work = work;
     this.#time = time;
-    this.#guard = guard;
+    this.#batcher = new Batcher({
+      clock: work.deps.clock,
+      transact: (write) => work.client.transact(write, { guard }),
+    });
     this.#delays = new Delays(work, time);
     this.#backlog = new Backlog({
       site: work,
@@ -162,9 +167,10 @@ export class Dispatcher {
     if (leftMs <= 0 && !this.#isPromoting) this.#promote();
     if (this.#mayHaveOrphans && !this.#isReclaiming) this.#reclaim();
     if (this.#mayHaveOrphanedIds && !this.#isFreeingIds) this.#freeIds();
-    const room = this.#backlog.hasWork
-      ? this.#listRooms().reduce((sum, { count }) => sum + count, 0)
-      : 0;
+    const room =
+      this.#backlog.hasWork && this.#unansweredClaimCount === 0
+        ? this.#listRooms().reduce((sum, { count }) => sum + count, 0)
+        : 0;
     if (room > 0) {
       await this.#backlog.read(room, this.#revision);
       if (!this.#ended.signal.aborted) this.#assign(room);
@@ -349,20 +355,21 @@ export class Dispatcher {
   }
 
   #claim({ id, unchanged }: KnownWorker, jobs: readonly string[]): void {
-    const { client, path } = this.#work;
+    const { path } = this.#work;
     for (const name of jobs) this.#count(name, id);
     const ifTrue = [create(toQueuePath(path, 'claims', `${id}~`), formatClaim({ jobs }))];
-    client
-      .transact({ compares: [unchanged], ifTrue }, { guard: this.#guard })
-      .then(({ succeeded }) => {
-        if (succeeded) return;
-        this.#post(() => {
-          // The watch will show what has become of the worker.
-          const worker = this.#workers.get(id);
-          if (worker?.unchanged === unchanged) this.#workers.set(id, { ...worker, concurrency: 0 });
-          for (const name of jobs) this.#release(name);
-        });
-      }, this.#fail);
+    const onAnswer = (isWritten: boolean): void => {
+      this.#unansweredClaimCount--;
+      if (isWritten) return;
+      // The watch will show what has become of the worker.
+      const worker = this.#workers.get(id);
+      if (worker?.unchanged === unchanged) this.#workers.set(id, { ...worker, concurrency: 0 });
+      for (const name of jobs) this.#release(name);
+    };
+    this.#unansweredClaimCount++;
+    this.#batcher
+      .write({ compares: [unchanged], ifTrue })
+      .then((results) => this.#post(() => onAnswer(results !== null)), this.#fail);
   }
 
   #promote(): void {

@@ -1,8 +1,8 @@
 // Frees the ids whose jobs were deleted by hand or damaged. `add` would otherwise refuse such an id for ever.
 import { parseQueuedJob } from '../../../core/jobs/index.ts';
 import { holdsJobs, locateQueueFile, toQueuePath } from '../../../core/paths/index.ts';
-import { del, type Event, when } from '../../data/index.ts';
-import { listNames, type QueueSite, takeBatch } from './site.ts';
+import { del, type Event, takeBatch, when } from '../../data/index.ts';
+import { listNames, type QueueSite } from './site.ts';
 
 const partsWithIds = ['ready', 'delayed', 'held'] as const;
 /** Each page of ids takes one pass over the jobs. */

@@ -37,6 +37,17 @@ describe('delivery', () => {
     ]);
   });
 
+  it('keeps its claims full while it drains a backlog', async () => {
+    await scene.addAll(Array.from({ length: 1200 }, (_, i) => i));
+    scene.work(undefined, { concurrency: 48 });
+    await scene.settle();
+    const claims = scene.world
+      .of('transact')
+      .flatMap(({ ifTrue }) => ifTrue)
+      .filter(({ prefix }) => prefix?.includes('/claims/'));
+    expect([scene.runs.length, claims.length]).toEqual([1200, 1200 / 48]);
+  });
+
   it.each([1, 20])(
     'takes three entries for a job, and none while idle, with %i workers',
     async (count) => {

@@ -12,7 +12,8 @@ import { startCluster } from '../../systems/start.mjs';
 const program = join(import.meta.dirname, '../../programs/queue-client.mjs');
 const workerCount = 3;
 const jobsPerSecondOfRound = 2000;
-const warmJobCount = 10_000;
+const warmJobCount = 20_000;
+const loneJobCount = 150;
 /** Lets the workers start, and elect their dispatcher. */
 const startMs = 500;
 const idleMs = 12_000;
@@ -22,7 +23,7 @@ const atLeast = (least) => ({ than: 'redis', least });
 export const queueCases = [
   {
     name: 'queue',
-    about: '64 concurrent adds; three workers of 32 drain them; then 50 jobs a second',
+    about: '64 concurrent adds; three workers of 32 drain them; then lone jobs, 20 ms apart',
     systems: ['doozer', 'redis', 'redis-defaults', 'postgres'],
     metrics: [
       { key: 'addsPerS', unit: '/s', target: atLeast(1) },
@@ -150,8 +151,8 @@ async function measureRates(fleet, name) {
   await open(fleet, `${name}_idle`, true);
   await askAll(workers, 'work');
   await pause(startMs);
-  await producer.ask('pace', 100, 20);
-  await awaitStarts(workers, 100);
+  await producer.ask('trickle', loneJobCount, 20);
+  await awaitStarts(workers, loneJobCount);
   await askAll(workers, 'stop');
   const delays = (await askAll(workers, 'starts')).flat().map(([, delayMs]) => delayMs);
   delays.sort((a, b) => a - b);
@@ -198,9 +199,13 @@ async function countEntries({ addresses }, count) {
   const clients = await Promise.all(Array.from({ length: count }, () => connectTo(...addresses)));
   const [producer] = clients;
   const path = `/queues/entries-${count}`;
+  const from = (await producer.revision()) + 1;
+  /** Omits the entries that the nodes write about themselves. */
   const readIndex = async () => {
-    await producer.revision();
-    return (await producer.admin.status()).commitIndex;
+    const to = await producer.revision();
+    const { commitIndex } = await producer.admin.status();
+    const own = await Array.fromAsync(producer.watchTransactions('/ctl/**', { from, to }));
+    return commitIndex - own.length;
   };
   let ranCount = 0;
   const working = clients.map((client) => client.queue(path).work(() => ranCount++));
