@@ -24,7 +24,8 @@ import { type QueueTime, stampStepMs } from './time.ts';
 export type DelayPart = 'delayed' | 'held';
 type Move = readonly [unchanged: Compare, ...Operation[]];
 
-const pageJobsMax = 126;
+/** Two transactions of moves. For a page of 100, the node would pin its revision. */
+const pageJobsMax = 84;
 const auditPageNamesMax = 1000;
 /** Further files wait until a dispatcher meets them again. */
 const repairsMax = 10_000;

@@ -212,6 +212,9 @@ test('a listing pins its revision from its first page to its last', () => {
   // Neither a complete listing nor a request for the first few entries needs a pin.
   ask('list', { path: '/z', limit: 1000 });
   ask('list', { path: '/app', limit: 10 });
+  // Nor does a slice from the middle that has all the entries that were asked for.
+  ask('list', { path: '/app', limit: 120, after: '1010' });
+  ask('walk', { glob: '/app/**', limit: 120, after: '/app/1010' });
   const { at } = ask('list', { path: '/app', limit: 1000 });
   for (const offset of [150, 300]) ask('list', { path: '/app', limit: 1000, offset, rev: at });
   expect(steps).toEqual([`begin ${at}`, `continue ${at}`, `end ${at}`]);

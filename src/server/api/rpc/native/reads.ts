@@ -127,7 +127,11 @@ export function getNativePage(request: NativeRequest, outcome: Outcome): Listing
   if (outcome instanceof ClusterError || (outcome.kind !== 'names' && outcome.kind !== 'files'))
     return null;
   const isFirst = request.rev === null || (request.offset === 0 && request.after === null);
-  if (isFirst && request.limit < pagedEntriesMin) return null;
+  // A client that pages without a revision needs no pin, and each would add to the cost of every write.
+  const { length } = outcome.kind === 'names' ? outcome.names : outcome.files;
+  const isSlice =
+    request.after !== null && length === request.limit && length < limits.pageEntriesMax;
+  if (isFirst && (request.limit < pagedEntriesMin || isSlice)) return null;
   return { revision: outcome.at, isFirst, isLast: !outcome.more };
 }
 
