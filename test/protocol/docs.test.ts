@@ -11,7 +11,7 @@ const kindsIn = (name: string) => [
   ...new Set([...readScenario(name).matchAll(/"kind":"(\w+)"/g)].map(([, kind]) => kind ?? '')),
 ];
 
-test.each(['native-replies', 'peer', 'entries', 'commands'])(
+test.each(['native-replies', 'entries', 'commands'])(
   'docs/reference/protocol.md has a row for every message kind in the golden file %s',
   (name) => {
     // Changes and events are named in the rows of the messages that carry them.

@@ -157,15 +157,16 @@ const nodeMessages = {
   snapshotPiece: { ...snapshotPiece, read: readSnapshotChunk },
   /** Acknowledges all bytes before `position`, so that the sender can continue. */
   snapshotAck: kind(4, { term, index: logIndex, position: whole }),
-  /** The sender's report comes first. A leader adds the reports that it received from voters. */
+  /** Sent at most once a second. The sender's report comes first, and a leader adds those of the voters. */
   digest: kind(5, { term, reports: list(digestReport, limits.membersMax) }),
   /**
    * The sender's state has diverged, so it requests a snapshot at `index` or later, bypassing Raft.
+   * Any node may respond with `snapshotPiece`, and no `snapshot` message follows the last chunk.
    */
   snapshotWanted: kind(6, { term, index: logIndex }),
   /**
    * Renews leases, or only queries them if `renew` is false. `n` is unique across the sender's
-   * boots.
+   * boots. The sender repeats it until it times out, and only the current leader responds.
    */
   keepAlive: kind(7, {
     term,
@@ -178,7 +179,7 @@ const nodeMessages = {
    * is ending.
    */
   keptAlive: kind(8, { term, n: whole, leftMs: list(whole, limits.keepAliveLeasesMax) }),
-  /** A heartbeat that identifies the sender's current run (see `NodeStart`). */
+  /** A heartbeat that identifies the sender's current run (see `NodeStart`). Sent every ten seconds. */
   beat: kind(9, { term, start }),
   /**
    * A progress report from the sender's backup copier or, with `isUrgent`, a request to upload now.
@@ -190,15 +191,21 @@ const nodeMessages = {
   valuesFound: kind(12, { term, n: whole, bodies: list(longBytes) }),
   /** Declines a snapshot in the block form, and requests the portable one. */
   portableWanted: kind(13, { term }),
-  /** Reports to the leader the voters to which the sender has no link. */
+  /** Reports to the leader the voters to which the sender has no link: on a change, and twice a second while there are any. */
   unlinked: kind(14, { term, voters: list(nodeId, limits.membersMax) }),
-  /** The sender's copier has found that the store lacks this cluster's history. */
+  /**
+   * The sender's copier has found that the store lacks this cluster's history. Repeated every second.
+   * A leader that knows of it also sends it on each new link.
+   */
   backupConflict: kind(15, { term }),
-  /** The sender has recorded a fork, which is a conflict too. */
+  /**
+   * The sender has recorded a fork, which is a conflict too. The receiver also records it, unless its
+   * log continues the stored one, which has or has pruned that entry.
+   */
   backupFork: kind(16, { term, fork: peerFork }),
-  /** The leader's expiry time, to which the receiver sets its own clock. */
+  /** The leader's expiry time, to which the receiver sets its own clock. Sent once a second, from behaviour version 10. */
   time: kind(17, { term, timeMs: whole }),
-  /** Asks a voter for the expiry time by its own clock. */
+  /** Asks a voter for the expiry time by its own clock, after an election or a long stall. */
   timeWanted: kind(18, { term }),
   /** The response to the leader of `term`. `timeMs` is `null` if the sender's clock has never been set. */
   timeMeasured: kind(19, { term, timeMs: orNull(whole) }),
