@@ -32,6 +32,8 @@ export class Timeline {
   #hasBeenCurrent = false;
   /** The last leader that this node knew. */
   #reign: { readonly leader: string; readonly term: number } | null = null;
+  /** When this node ceased to know a leader, if it has not recorded the end of `#reign` yet. */
+  #leaderLostAtMs: number | null = null;
   /** The members whose loss was recorded, and whose return was not. */
   readonly #lostIds = new Set<string>();
 
@@ -77,16 +79,23 @@ export class Timeline {
   #diffLeader(observation: ClusterObservation, nowMs: number): void {
     const { leader, self, term } = observation;
     const reign = this.#reign;
-    if (leader !== null) {
-      if (reign?.leader === leader && reign.term === term) return;
-      this.#reign = { leader, term };
-      this.#record('leader', formatLeader(observation, leader), nowMs);
-    } else if (reign !== null && (reign.leader === self || term > reign.term)) {
-      // Within a term, a follower that knows no leader has only lost contact.
+    if (leader === null && reign !== null) this.#leaderLostAtMs ??= nowMs;
+    const lostAtMs = this.#leaderLostAtMs;
+    // Within a term, a follower that knows no leader may only have lost contact. A later term proves the loss.
+    if (reign !== null && lostAtMs !== null && (reign.leader === self || term > reign.term)) {
       this.#reign = null;
-      const member = formatMember(observation, reign.leader);
-      this.#record('leader', `${member} is no longer the leader`, nowMs);
+      this.#leaderLostAtMs = null;
+      this.#record(
+        'leader',
+        `${formatMember(observation, reign.leader)} is no longer the leader`,
+        lostAtMs,
+      );
     }
+    if (leader === null) return;
+    this.#leaderLostAtMs = null;
+    if (this.#reign?.leader === leader && this.#reign.term === term) return;
+    this.#reign = { leader, term };
+    this.#record('leader', formatLeader(observation, leader), nowMs);
   }
 
   #diffContacts(before: ClusterObservation, observation: ClusterObservation, nowMs: number): void {
@@ -139,7 +148,8 @@ export class Timeline {
   }
 
   #record(what: TimelineEntry['what'], text: string, atMs: number): void {
-    this.#entries.push({ n: ++this.#sequence, what, text, atMs });
+    const position = this.#entries.findLastIndex((entry) => entry.atMs <= atMs) + 1;
+    this.#entries.splice(position, 0, { n: ++this.#sequence, what, text, atMs });
     if (this.#entries.length > limits.webTimelineMax) this.#entries.shift();
   }
 }

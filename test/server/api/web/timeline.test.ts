@@ -95,6 +95,20 @@ test('records no change of leader after a follower has only lost contact', () =>
   ]);
 });
 
+test.each([[[{ leader: null, term: 4 }]], [[]]])(
+  'dates the loss of a leader when it happened, although only a later term proves it (%#)',
+  (election) => {
+    const timeline = new Timeline(0);
+    const changes = [{}, { leader: null }, { leader: null, alarms: ['disk-low'] }, ...election];
+    for (const [i, change] of changes.entries()) timeline.observe({ ...initial, ...change }, i);
+    timeline.observe({ ...initial, term: 4 }, 10);
+    expect(timeline.entries(10).slice(1, 3)).toMatchObject([
+      { text: 'a:1 (AAAA) is no longer the leader', agoMs: 9 },
+      { text: 'alarm disk-low raised', agoMs: 8 },
+    ]);
+  },
+);
+
 test('retains only the latest entries', () => {
   const timeline = new Timeline(0);
   for (let term = 1; term <= 2 * limits.webTimelineMax; term++)

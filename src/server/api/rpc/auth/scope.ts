@@ -35,6 +35,7 @@ import { toRangePaths } from './etcd-ranges.ts';
 export const permissionDenied = (needed = ''): ClusterError =>
   new ClusterError('ERR_ACCESS_DENIED', `permission denied${needed && `: this needs ${needed}`}`);
 
+export const writerRequirementText = 'permission to write, and this client is read-only';
 export const operatorRequirementText = 'the read-write secret of the nodes';
 
 /**
@@ -251,7 +252,7 @@ export class Scope {
   }
 
   #checkCanWriteSomePath(): ClusterError | null {
-    return this.canWriteAny ? null : permissionDenied('permission to write at least one path');
+    return this.canWriteAny ? null : permissionDenied(writerRequirementText);
   }
 
   #checkEtcd(action: EtcdAction | EtcdOperation): ClusterError | null {

@@ -21,7 +21,12 @@ import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.t
 import type { AccountUsage } from '../account-limits/account-usage.ts';
 import { audit } from '../auth/audit.ts';
 import type { ClientPermissions } from '../auth/permissions.ts';
-import { operatorRequirementText, permissionDenied, type Scope } from '../auth/scope.ts';
+import {
+  operatorRequirementText,
+  permissionDenied,
+  type Scope,
+  writerRequirementText,
+} from '../auth/scope.ts';
 import type { ResponseGate } from '../flow/response-gate.ts';
 import type { ClientMemory } from '../memory/account.ts';
 import { estimates } from '../memory/estimates.ts';
@@ -276,7 +281,10 @@ export class ClientConnection {
         name && (scope.userAccess ? 'the root role' : operatorRequirementText),
       );
     if (what === 'read' ? scope.canReadAny : scope.canWriteAny) return null;
-    return permissionDenied(name && `permission to ${what} at least one path`);
+    const readerRequirementText = 'permission to read, and this client has none';
+    return permissionDenied(
+      name && (what === 'read' ? readerRequirementText : writerRequirementText),
+    );
   }
 
   /**

@@ -27,7 +27,7 @@ export const shellHeaders = {
 
 /**
  * Renders the HTML that loads the web view's scripts. Without JavaScript it links to the plain
- * page.
+ * page. The stylesheet hides the paragraph `unloaded`, so it shows only if the page's files do not load.
  */
 export function renderShell(title: string, scripts: readonly string[]): string {
   const preloads = scripts.map(
@@ -47,6 +47,8 @@ ${preloads.join('')}<script type="module" src="${assetsPath}main.js"></script>
 <body>
 <noscript><p>The live view requires JavaScript. All scripts are served by this node.
 Without JavaScript, use <a href="?plain">the plain page</a>.</p></noscript>
+<p id="unloaded">This page cannot load its files from ${assetsPath}. If a proxy serves it below a path prefix,
+give it a host name or a port of its own instead. Otherwise, reload it.</p>
 <div id="app"></div>
 </body>
 </html>
