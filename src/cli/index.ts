@@ -9,6 +9,5 @@ export { runDoozerd } from './doozerd/main.ts';
 export { createDoozerdProgram, doozerdExamples, doozerdNotes } from './doozerd/program.ts';
 export { listCommandPath } from './kit/arguments/command-line.ts';
 export { formatHelp } from './kit/arguments/help.ts';
-export { listDoubts } from './kit/doubts/insistence.ts';
-export { type Doubt, doubts } from './kit/doubts/table.ts';
+export { listDoubts } from './kit/insistence.ts';
 export { releaseVersion } from './kit/version.ts';

@@ -6,19 +6,25 @@ export class OperationError extends Error {
   readonly kind: 'invalid' | 'conflict';
   readonly effect: Effect;
 
-  constructor(message: string, kind: OperationError['kind'] = 'invalid', effect: Effect = 'none') {
-    super(message);
+  constructor(
+    message: string,
+    kind: OperationError['kind'] = 'invalid',
+    effect: Effect = 'none',
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
     this.kind = kind;
     this.effect = effect;
   }
 }
 
-/** Throws `error` with an unknown effect, for an operation that fails after it has made changes. */
+/** Throws `error` with an unknown effect, for an operation that fails after it has made changes. The original is its `cause`. */
 export function throwWithUnknownEffect(error: unknown): never {
   const effect = 'unknown';
-  if (error instanceof OperationError) throw new OperationError(error.message, error.kind, effect);
+  if (error instanceof OperationError)
+    throw new OperationError(error.message, error.kind, effect, { cause: error });
   if (!(error instanceof ClusterError)) throw error;
-  throw Object.assign(new ClusterError(error.code, error.message, { effect }), error);
+  throw Object.assign(new ClusterError(error.code, error.message, { effect, cause: error }), error);
 }
 
 /** Returns a handler for `catch` that ignores these codes. */

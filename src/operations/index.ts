@@ -4,4 +4,6 @@
 // an execution.
 //
 // Start at `readStatus`, `findLocks`, `readServices`, `readUsage`, `readHistory`, `planFromHistory`,
-// `planTransfer`, `planImport` or `checkWrite`. `applySteps` executes a plan.
+// `planTransfer`, `planImport` or `checkWrite`. `applySteps` executes a plan, and `UndoExecution` that
+// of an undo. `doubts` lists every reason to refuse that a user can override.
+export { type Doubt, doubts } from './doubts.ts';

@@ -67,6 +67,10 @@ export function send(
   return fetch(url, { ...init, headers, signal, cache: 'no-store', redirect: 'error' });
 }
 
+/** The user has made no transaction, so the position of an operation in it means nothing to them. */
+export const withoutOperationNumber = (message: string): string =>
+  message.replace(/(In o|O)peration \d+ of the transaction: /, '');
+
 async function toError(response: Response, isWrite: boolean): Promise<RequestError> {
   const { headers, status } = response;
   const type = headers.get('content-type') ?? '';
@@ -74,7 +78,11 @@ async function toError(response: Response, isWrite: boolean): Promise<RequestErr
     const problem = await response.json();
     const outcome =
       problem.effect === 'unknown' ? 'unknown' : status === 412 ? 'conflict' : 'rejected';
-    return new RequestError(isWrite ? outcome : 'rejected', problem.detail, status);
+    return new RequestError(
+      isWrite ? outcome : 'rejected',
+      withoutOperationNumber(problem.detail),
+      status,
+    );
   }
   const text = type.startsWith('text/plain') ? (await response.text()).trim().slice(0, 500) : '';
   // A proxy may have forwarded the write before it failed.
@@ -176,7 +184,7 @@ export const deleteFile = (
 export function describeFailure(error: unknown): string {
   const reason = errorMessage(error).replace(/\.$/, '');
   if (error instanceof RequestError && error.outcome === 'partial')
-    return `${reason}. Try again to continue.`;
+    return `${reason}. Once that is resolved, press the button again to continue with the rest.`;
   return error instanceof RequestError && error.outcome !== 'unknown'
     ? `${reason}. Nothing was changed.`
     : `${reason}. The outcome is unknown: the change may or may not have been applied.`;

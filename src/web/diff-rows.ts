@@ -7,25 +7,33 @@ export const diffMsMax = 300;
 
 /**
  * `other` is the line that replaced this one or that this one replaced. A `skipped` row stands for
- * `number` unchanged lines.
+ * `number` unchanged lines, and an `omitted` one says in `text` which of them do not fit.
  */
 export type Row = {
-  kind: 'same' | 'removed' | 'added' | 'skipped';
+  kind: 'same' | 'removed' | 'added' | 'skipped' | 'omitted';
   number: number;
   text: string;
   other?: string | undefined;
 };
 
+const replaceAll = (before: string[], after: string[]) => [
+  { value: before, removed: true, added: false },
+  { value: after, removed: false, added: true },
+];
+
 /** Compares two lists. If that takes too long, reports everything as replaced. */
 export const compare = (before: string[], after: string[], timeout: number) =>
-  diffArrays(before, after, { timeout }) ?? [
-    { value: before, removed: true, added: false },
-    { value: after, removed: false, added: true },
-  ];
+  diffArrays(before, after, { timeout }) ?? replaceAll(before, after);
 
 /** Compares the real lines, and shows them through `mask`, if there is one. */
-export function toRows(before: string, after: string, mask: LineMasker | null): Row[] {
-  const changes = compare(splitLines(before), splitLines(after), diffMsMax);
+export function toRows(
+  before: string,
+  after: string,
+  mask: LineMasker | null,
+): { rows: Row[]; hasGivenUp: boolean } {
+  const [oldLines, newLines] = [splitLines(before), splitLines(after)];
+  const found = diffArrays(oldLines, newLines, { timeout: diffMsMax });
+  const changes = found ?? replaceAll(oldLines, newLines);
   const rows: Row[] = [];
   let [oldNumber, newNumber] = [1, 1];
   changes.forEach(({ value, added, removed }, i) => {
@@ -65,5 +73,28 @@ export function toRows(before: string, after: string, mask: LineMasker | null): 
     oldNumber += value.length;
     newNumber += value.length;
   });
-  return rows;
+  return { rows, hasGivenUp: found === undefined };
+}
+
+/** Returns about `max` rows. If the cut falls into a replacement, its two sides share the remaining rows. */
+export function limitRows(rows: readonly Row[], max: number): readonly Row[] {
+  if (rows.length <= max) return rows;
+  const isChanged = (row: Row | undefined) => row?.kind === 'removed' || row?.kind === 'added';
+  let [start, end] = [max, max];
+  while (isChanged(rows[end])) end += 1;
+  while (end > max && isChanged(rows[start - 1])) start -= 1;
+  const omit = (number: number, text: string): Row[] =>
+    number > 0 ? [{ kind: 'omitted', number, text }] : [];
+  const side = (kind: Row['kind']) => rows.slice(start, end).filter((row) => row.kind === kind);
+  const [removed, added, room] = [side('removed'), side('added'), max - start];
+  const cut = (own: Row[], other: Row[], text: string): Row[] => {
+    const count = Math.max(room - other.length, Math.ceil(room / 2));
+    return [...own.slice(0, count), ...omit(own.length - count, text)];
+  };
+  return [
+    ...rows.slice(0, start),
+    ...cut(removed, added, 'more removed line'),
+    ...cut(added, removed, 'more added line'),
+    ...omit(rows.length - end, 'more line'),
+  ];
 }

@@ -2,7 +2,7 @@ import { Component } from 'preact';
 import { formatByteSize } from '../base/index.ts';
 import { createLineMasker, type LineMasker } from '../core/secrets/index.ts';
 import { DecodedValues, type ValueView } from './decoded-values.tsx';
-import { compare, diffMsMax, type Row, toRows } from './diff-rows.ts';
+import { compare, diffMsMax, limitRows, type Row, toRows } from './diff-rows.ts';
 import { formatCount, formatNumber } from './format.ts';
 import { isSameBody } from './stored.ts';
 import { decodeExactly } from './text.ts';
@@ -49,7 +49,7 @@ function renderLine({ kind, text, other }: Row, ending: RegExp, untilMs: number)
 }
 
 function renderTextDiff(before: string, after: string, mask: LineMasker | null = null) {
-  const rows = toRows(before, after, mask);
+  const { hasGivenUp, rows } = toRows(before, after, mask);
   const count = (kind: Row['kind']) => rows.filter((row) => row.kind === kind).length;
   // Line endings are shown only where they may be the difference.
   const ending = /(?<!\r)\n/.test(before) || /(?<!\r)\n/.test(after) ? /\n$/ : /\r\n$/;
@@ -59,6 +59,7 @@ function renderTextDiff(before: string, after: string, mask: LineMasker | null =
     const { kind, number, text } = row;
     if (kind === 'skipped')
       return <div class="skipped">{formatCount(number, 'unchanged line')}</div>;
+    if (kind === 'omitted') return <div class="skipped">{formatCount(number, text)} not shown</div>;
     return (
       <div class={kind}>
         <span class="number" aria-hidden="true">
@@ -74,11 +75,14 @@ function renderTextDiff(before: string, after: string, mask: LineMasker | null =
   };
   return (
     <>
+      {hasGivenUp && (
+        <p class="message">
+          The comparison took too long and gave up, so unchanged lines also appear as removed and
+          added.
+        </p>
+      )}
       <div class="diff" tabIndex={0} role="group" aria-label="Differences">
-        {rows.slice(0, rowsMax).map(renderRow)}
-        {rows.length > rowsMax && (
-          <div class="skipped">{formatNumber(rows.length - rowsMax)} more lines are not shown</div>
-        )}
+        {limitRows(rows, rowsMax).map(renderRow)}
       </div>
       <p class="dim totals">
         {formatCount(count('added'), 'line')} added, {formatNumber(count('removed'))} removed

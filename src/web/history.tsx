@@ -10,7 +10,7 @@ import { Diff } from './diff.tsx';
 import { canEdit, renderButton } from './editing/file-actions.tsx';
 import { revert } from './editing/revert.tsx';
 import { undoChange } from './editing/undo-change.tsx';
-import { formatEtcdKey } from './etcd-keys.ts';
+import { formatEtcdKey, formatPath } from './etcd-keys.ts';
 import { formatNumber, formatTime } from './format.ts';
 import { Link } from './link.tsx';
 import { loadOperations, readChange } from './load-operations.ts';
@@ -108,11 +108,12 @@ class Change extends Component<ChangeProps, ChangeState> {
   };
 
   render() {
-    const { kind, path, revision, by } = this.props.entry;
+    const { kind, movedTo, path, revision, by } = this.props.entry;
     const { bodies, error, isBusy } = this.state;
     const name = formatRelativePath(path, this.props.path);
     const { isUndo, note } = this.props;
-    const action = isUndo ? 'Redo' : kind === 'deleted' ? 'Restore' : 'Revert';
+    const restore = movedTo === undefined ? 'Restore' : 'Move back';
+    const action = isUndo ? 'Redo' : kind === 'deleted' ? restore : 'Revert';
     return (
       <li data-revision={revision}>
         <details onToggle={this.onToggle}>
@@ -122,7 +123,14 @@ class Change extends Component<ChangeProps, ChangeState> {
               <span class="sr">revision </span>
               {formatNumber(revision)}
             </span>
-            <span class={`kind ${kind}`}>{isExpired(by) ? 'expired' : kind}</span>
+            <span class={`kind ${kind}`}>
+              {isExpired(by) ? 'expired' : movedTo === undefined ? kind : 'moved'}
+            </span>
+            {movedTo !== undefined && (
+              <span class="target">
+                to <span class="mono">{formatPath(movedTo)}</span>
+              </span>
+            )}
             {renderAuthor(by)}
             {(this.props.isRecent || bodies !== null) && (
               <ChangedSettings path={path} read={() => bodies ?? readChange(this.props.entry)} />
@@ -134,6 +142,13 @@ class Change extends Component<ChangeProps, ChangeState> {
               <Diff path={path} {...bodies} />
             ) : (
               <p class={error === '' ? 'dim' : 'message bad'}>{error || 'loading'}</p>
+            )}
+            {movedTo !== undefined && (
+              <p>
+                <Link href={toUrl(movedTo)} onFollow={() => this.props.go(movedTo)}>
+                  Go to {formatPath(movedTo)}
+                </Link>
+              </p>
             )}
             {name !== '' && (
               <Link href={toUrl(path)} onFollow={() => this.props.go(path)}>
@@ -180,6 +195,7 @@ export class History extends Component<HistoryProps, HistoryState> {
   notBeforeMs = 0;
   /** True after "Show older changes" has pushed the latest changes out of the list. */
   isDetached = false;
+  hidesExpiring = false;
 
   override componentDidMount(): void {
     void this.load('latest');
@@ -213,7 +229,11 @@ export class History extends Component<HistoryProps, HistoryState> {
     const request = new AbortController();
     this.request = request;
     try {
-      const page = await (await loadOperations()).readHistoryPage(this.props.path, range);
+      const page = await (await loadOperations()).readHistoryPage(
+        this.props.path,
+        range,
+        this.hidesExpiring,
+      );
       if (request.signal.aborted) return;
       const merged = this.merge(known, page, which === 'older');
       const isSame = known !== null && (await this.isUndescribed(page));
@@ -262,6 +282,12 @@ export class History extends Component<HistoryProps, HistoryState> {
 
   refresh = () => this.load(this.isDetached ? 'latest' : 'newer');
 
+  toggleExpiring = () => {
+    this.hidesExpiring = !this.hidesExpiring;
+    this.setState({ page: null, changes: noChanges });
+    void this.load('latest');
+  };
+
   renderEnd({ entries, from, gapsThrough, isOldest }: HistoryPage) {
     if (!isOldest)
       return (
@@ -274,8 +300,8 @@ export class History extends Component<HistoryProps, HistoryState> {
     if (from <= 1)
       return (
         <p class="dim end">
-          No {gapsThrough > 0 ? 'other ' : entries.length > 0 && 'earlier '}changes{' '}
-          {isRestricted() && 'that you may read '}since the cluster was created.
+          No {gapsThrough > 0 || this.hidesExpiring ? 'other ' : entries.length > 0 && 'earlier '}
+          changes {isRestricted() && 'that you may read '}since the cluster was created.
         </p>
       );
     return (
@@ -347,6 +373,12 @@ export class History extends Component<HistoryProps, HistoryState> {
             History
             {formatEtcdKey(path) !== null && <span class="dim"> by tree revision</span>}
           </h3>
+          {(this.hidesExpiring || entries.some(({ isExpiring }) => isExpiring)) && (
+            <label class="dim">
+              <input type="checkbox" checked={this.hidesExpiring} onChange={this.toggleExpiring} />{' '}
+              Hide expiring files
+            </label>
+          )}
           {isPaused && (
             <span class="dim">
               paused{' '}

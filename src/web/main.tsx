@@ -53,7 +53,7 @@ const statusRefresher = new Refresher(refreshStatus, () =>
 );
 const stream = new Stream({ onOpened: onConnected, onMessage, onLinkChanged: draw });
 const previews = new Previews(draw);
-const search = new TreeSearch({ model, previews, openList, closeList, draw, onTermsChanged });
+const search = new TreeSearch({ model, previews, openList, closeList, draw, go, onTermsChanged });
 const page: { form: BodyFormat | null; resumed: Resumed | null } = { form: null, resumed: null };
 /** The path that a link opened, until the node reports whether it is a file or a directory. */
 let linkedPath: string | null = null;
@@ -87,11 +87,14 @@ function onConnected(): void {
 
 async function refreshStatus(): Promise<void> {
   await knownSession;
+  const { lossCount } = stream;
+  // A read that the loss of the node has interrupted says nothing about the cluster, and the banner explains it.
+  const isUninterrupted = () => stream.lossCount === lossCount && stream.link.state !== 'lost';
   try {
-    model.applyStatus(await (await loadOperations()).readClusterFacts(), performance.now());
+    const facts = await (await loadOperations()).readClusterFacts();
+    if (isUninterrupted()) model.applyStatus(facts, performance.now());
   } catch (error) {
-    // The banner already says that the data is old.
-    if (stream.link.state === 'open') model.failStatus(errorMessage(error));
+    if (isUninterrupted()) model.failStatus(errorMessage(error));
   }
   draw();
 }

@@ -1,11 +1,18 @@
 import type { WebMessage } from '../server/api/web/page-types/index.ts';
-import { toSocketUrl } from './api.ts';
+import { RequestError, toSocketUrl } from './api.ts';
 import { fetchTicket } from './session.ts';
 
 /** The state of the connection to the node. */
 export type Link =
   | { state: 'connecting' | 'open' }
-  | { state: 'lost'; sinceMs: number; tries: number; nextTryMs: number | null };
+  | {
+      state: 'lost';
+      sinceMs: number;
+      tries: number;
+      nextTryMs: number | null;
+      /** True if the node issues tickets, but the WebSocket repeatedly fails to open. */
+      isSocketBlocked: boolean;
+    };
 
 /** The node validates these in `parseWebRequest`. */
 type StreamRequest =
@@ -28,10 +35,25 @@ const pauseMsMin = 300;
 const pauseMsMax = 8000;
 const pauseGrowth = 1.6;
 
+/** How long an action waits for a lost stream to reconnect. */
+const reconnectMsMax = 1000;
+
+let pageStream: Stream | null = null;
+
+/** Call before an action sends anything. @throws RequestError if the page has no connection, and cannot get one at once. */
+export async function requireConnection(): Promise<void> {
+  if (pageStream === null || (await pageStream.reconnect())) return;
+  throw new RequestError('rejected', 'The page has no connection to its node, so nothing was sent');
+}
+
 /** The stream from the node. It reconnects with exponential backoff. */
 export class Stream {
   link: Link = { state: 'connecting' };
   heardAtMs = 0;
+  /** Rises with each loss and failed attempt, so that a reader can notice one during its read. */
+  lossCount = 0;
+  #unopenedCount = 0;
+  #attempt = Promise.withResolvers<void>();
   #socket: WebSocket | null = null;
   #tries = 0;
   #pauseMs = pauseMsMin;
@@ -41,6 +63,7 @@ export class Stream {
 
   constructor(listener: StreamListener) {
     this.#listener = listener;
+    pageStream = this;
     setInterval(() => {
       const isSilent = performance.now() - this.heardAtMs > silentMsMax;
       if (this.link.state === 'open' && isSilent) this.#lose();
@@ -62,7 +85,20 @@ export class Stream {
     void this.connect();
   }
 
+  /** Resolves with false if the stream is lost, and an immediate attempt does not open it. */
+  async reconnect(): Promise<boolean> {
+    if (this.link.state === 'lost') {
+      this.tryNow();
+      await Promise.race([
+        this.#attempt.promise,
+        new Promise((resolve) => setTimeout(resolve, reconnectMsMax)),
+      ]);
+    }
+    return this.link.state !== 'lost';
+  }
+
   async connect(): Promise<void> {
+    this.#attempt = Promise.withResolvers();
     this.#busy = true;
     this.#tries += 1;
     if (this.link.state === 'lost')
@@ -72,6 +108,7 @@ export class Stream {
       this.#open(await fetchTicket(AbortSignal.timeout(ticketMsMax)));
     } catch {
       this.#busy = false;
+      this.#unopenedCount = 0;
       this.#lose();
     }
   }
@@ -79,11 +116,14 @@ export class Stream {
   #open(ticket: string): void {
     const socket = new WebSocket(toSocketUrl('/$live', ticket));
     this.#socket = socket;
+    this.#unopenedCount += 1;
     const timeout = setTimeout(() => socket.close(), ticketMsMax);
     socket.onopen = () => {
       clearTimeout(timeout);
       this.#busy = false;
       this.#tries = 0;
+      this.#unopenedCount = 0;
+      this.#attempt.resolve();
       this.#pauseMs = pauseMsMin;
       this.heardAtMs = performance.now();
       this.link = { state: 'open' };
@@ -105,6 +145,8 @@ export class Stream {
     const socket = this.#socket;
     this.#socket = null;
     socket?.close();
+    this.lossCount += 1;
+    this.#attempt.resolve();
     const sinceMs = this.link.state === 'lost' ? this.link.sinceMs : performance.now();
     const pauseMs = this.#pauseMs * (0.8 + Math.random() * 0.4);
     this.#pauseMs = Math.min(pauseMsMax, this.#pauseMs * pauseGrowth);
@@ -113,6 +155,8 @@ export class Stream {
       sinceMs,
       tries: this.#tries,
       nextTryMs: performance.now() + pauseMs,
+      // A node may stop between a ticket and its use.
+      isSocketBlocked: this.#unopenedCount > 1,
     };
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => void this.connect(), pauseMs);

@@ -49,10 +49,13 @@ export function selectBanner({
       latestRevision === 0
         ? 'No data has been loaded yet.'
         : `Showing revision ${formatNumber(latestRevision)}, as of ${formatTimeAgo(nowMs - heardAtMs)}, ${formatDuration(nowMs - heardAtMs)} ago.`;
+    const cause = link.isSocketBlocked
+      ? 'It responds, but its WebSocket does not open. A proxy must pass on the headers Upgrade and Connection. Without a proxy, the node may have too many connections. '
+      : '';
     return {
       tone: 'bad',
       title: 'No connection to this node.',
-      detail: `${shown} ${next}`,
+      detail: `${cause}${shown} ${next}`,
       canTry: true,
     };
   }

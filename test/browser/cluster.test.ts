@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Doozerd, freeAddresses, Scratch } from '../../firedrills/support/processes.ts';
-import { eventually } from '../support/until.ts';
+import { eventually, until } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 import { expectToFit } from './support/reports.ts';
 
@@ -114,6 +114,50 @@ describe.runIf(hasBrowser)('on a follower', () => {
     // A busy machine may cause a real election.
     if (after[0].endsWith(term)) expect(after).toEqual(before);
     else expect(after[0]).toMatch(/is the leader in term/);
+  });
+
+  test('shows no lag of the leader during writes', async () => {
+    const { page: writer, leader } = await open('/');
+    const page = await signIn(leader, '/$cluster');
+    await page.waitForSelector('.members tr:has(.part.leader)');
+    const write = () =>
+      writer.evaluate(async () => {
+        const headers = {
+          'doozer-console': '1',
+          authorization: `Bearer ${sessionStorage.getItem('doozer-secret')}`,
+        };
+        for (let i = 0; i < 5; i++)
+          await fetch('/$api/v1/tree/written', { method: 'PUT', headers, body: '1' }).then(
+            ({ ok }) => ok || Promise.reject(new Error('not written')),
+          );
+      });
+    // The other nodes then report a later commit than the leader has reported.
+    let relayedCount = 0;
+    await page.route(/\$health/, async (route) => {
+      await write();
+      await route.continue();
+      relayedCount += 1;
+    });
+    await until(() => relayedCount >= 6);
+    expect(await page.textContent('.members tr:has(.part.leader) td.n')).toBe('none');
+    await page.unrouteAll({ behavior: 'wait' });
+  });
+
+  test('dates the loss of the leader before the recovery of the majority', async () => {
+    const { page, leader, other } = await open('/$cluster');
+    const listLosses = () =>
+      page.locator('.timeline li:has-text("is no longer the leader")').count();
+    await page.waitForSelector('.timeline li.leader');
+    const lossCount = await listLosses();
+    await Promise.all([nodes[leader].kill(), nodes[other].kill()]);
+    await page.waitForSelector('.banner:has-text("No leader")');
+    start(leader);
+    start(other);
+    await until(async () => (await listLosses()) > lossCount);
+    const events = await page.locator('.timeline li').allTextContents();
+    const findLatest = (text: string) => events.findIndex((event) => event.includes(text));
+    expect(findLatest('this node reaches')).not.toBe(-1);
+    expect(findLatest('is no longer the leader')).toBeGreaterThan(findLatest('this node reaches'));
   });
 
   test('saves over TLS after the leader has failed', async () => {

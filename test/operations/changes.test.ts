@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { type Client, del, put } from '../../src/client/connect/index.ts';
-import { describeChanges, isMoveTarget } from '../../src/operations/history/changes.ts';
+import { describeChanges, isPartOfMove } from '../../src/operations/history/changes.ts';
 import type { Daemon } from '../../src/server/daemon/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { planLines } from './undo-lines.ts';
@@ -143,7 +143,7 @@ test.each([
   await other.set(source, name);
   const steps = [put(target, name), del(source)];
   await writer.transact({ ifTrue: isFirst ? steps.reverse() : steps });
-  expect(await isMoveTarget(other, (await other.get(target)).revision)).toBe(true);
+  expect(await isPartOfMove(other, (await other.get(target)).revision)).toBe(true);
   await writer.transact({ ifTrue: [put(source, 'another value'), del(target)] });
-  expect(await isMoveTarget(other, (await other.get(source)).revision)).toBe(false);
+  expect(await isPartOfMove(other, (await other.get(source)).revision)).toBe(false);
 });

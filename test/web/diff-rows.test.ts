@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createLineMasker } from '../../src/core/secrets/index.ts';
-import { type Row, toRows } from '../../src/web/diff-rows.ts';
+import { limitRows, type Row, toRows } from '../../src/web/diff-rows.ts';
 import { scale } from '../support/scale.ts';
 
 const secret = fc.constantFrom('hunter1', 'hunter2', 'hunter3');
@@ -28,8 +28,8 @@ test('a masked diff marks exactly the lines that the revealed one does, and show
   const path = fc.constantFrom('/app/env', '/app/password');
   await fc.assert(
     fc.property(path, text, text, (path, before, after) => {
-      const masked = toRows(before, after, createLineMasker(path, before, after));
-      const revealed = toRows(before, after, null);
+      const masked = toRows(before, after, createLineMasker(path, before, after)).rows;
+      const revealed = toRows(before, after, null).rows;
       expect(listMarks(masked)).toEqual(listMarks(revealed));
       expect(JSON.stringify(masked)).not.toContain('hunter');
       // Each row shows its own line, and not a neighbour.
@@ -38,4 +38,17 @@ test('a masked diff marks exactly the lines that the revealed one does, and show
     }),
     { numRuns: scale(2000) },
   );
+});
+
+test.each([
+  ['=-+', 3, '=-+'],
+  ['----++++', 4, '--2++2'],
+  ['==-----+==', 6, '==---2+2'],
+  ['=-+++++', 4, '=-++3'],
+  ['-+===', 3, '-+=2'],
+])('cuts the rows %s to %i on both sides of a replacement', (signs, max, expected) => {
+  const kinds = { '=': 'same', '-': 'removed', '+': 'added' };
+  const rows = [...signs].map((text) => ({ kind: kinds[text], number: 0, text }));
+  const shown = limitRows(rows, max).map((row) => (row.kind === 'omitted' ? row.number : row.text));
+  expect(shown.join('')).toBe(expected);
 });

@@ -1,5 +1,6 @@
 // The section of doozer(1) that lists every doubt.
-import { type Doubt, doubts, listDoubts } from '../../src/cli/index.ts';
+import { listDoubts } from '../../src/cli/index.ts';
+import { type Doubt, doubts } from '../../src/operations/index.ts';
 import { bold, definition, fillParagraph } from './roff.ts';
 
 const introduction = `A command refuses if it suspects a mistake. Each of these options lifts one such doubt,

@@ -12,7 +12,7 @@ import {
   withAddressHint,
 } from '../kit/arguments/cluster-address.ts';
 import { listCommandPath } from '../kit/arguments/command-line.ts';
-import { readInsistence } from '../kit/doubts/insistence.ts';
+import { readInsistence } from '../kit/insistence.ts';
 import { CliError, status } from '../kit/output/cli-error.ts';
 import { errorJson, errorText } from '../kit/output/errors.ts';
 import { jsonLine } from '../kit/output/output.ts';

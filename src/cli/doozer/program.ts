@@ -4,7 +4,7 @@ import { Command, Help, Option } from 'commander';
 import { findSubcommand, helpOption } from '../kit/arguments/command-line.ts';
 import { formatHelp, helpLayout } from '../kit/arguments/help.ts';
 import { unknownCommandError } from '../kit/arguments/unknown-command.ts';
-import { addInsistingOptions } from '../kit/doubts/insistence.ts';
+import { addInsistingOptions } from '../kit/insistence.ts';
 import {
   addClusterCommands,
   addCoordinationCommands,

@@ -3,7 +3,7 @@ import type { ChangePurpose, ClusterError } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { ClusterOptions } from '../kit/arguments/cluster-address.ts';
-import type { Insistence } from '../kit/doubts/insistence.ts';
+import type { Insistence } from '../kit/insistence.ts';
 import type { Json } from '../kit/output/output.ts';
 import type { Terminal } from '../kit/terminal.ts';
 

@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander';
 import { type Dialect, helpOption } from '../kit/arguments/command-line.ts';
 import { helpLayout } from '../kit/arguments/help.ts';
-import { addInsistingOptions } from '../kit/doubts/insistence.ts';
+import { addInsistingOptions } from '../kit/insistence.ts';
 import { type SettingSpec, settingSpecs, variableName } from '../node-settings/names.ts';
 
 export const doozerdExamples = `  doozerd

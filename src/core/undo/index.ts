@@ -23,7 +23,7 @@ export {
   type Span,
   toSenderKey,
 } from './grouper.ts';
-export { type Intent, readIntent } from './intent.ts';
+export { type Intent, isByMove, readIntent } from './intent.ts';
 export {
   ChangeMatcher,
   getRevisionBefore,

@@ -20,6 +20,12 @@ export function readIntent(source: WriteSource | undefined): Intent {
   return { client, action, message, target: undoes === '' ? null : parseChangeReference(undoes) };
 }
 
+/** Returns true for a write of `doozer mv` or of the web view's Rename. Both write a target and then delete its source. */
+export function isByMove(source: WriteSource | undefined): boolean {
+  const { action, client } = readIntent(source);
+  return client === 'web' ? action === 'rename' : client === 'command' && /^mv( |$)/.test(action);
+}
+
 /** Returns true if two undos name the same change. */
 export function isSameTarget(a: ChangeReference | null, b: ChangeReference | null): boolean {
   return a !== null && b !== null && formatChangeReference(a) === formatChangeReference(b);

@@ -45,6 +45,7 @@ export const skipReasons = {
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',
   job: 'was recorded by a job, which would repeat its work',
+  movedQueue: 'was moved between queues, and workers may have run its job since',
   historyGap: 'is a counter whose earlier values the history no longer has',
   busyFile: 'was rewritten so often that the history has dropped versions that this undo may need',
   conflict: 'was changed during the undo, or another file is in its way',

@@ -69,7 +69,7 @@ export type BulkOperation = {
   readonly onExpired?: (path: string) => Promise<void>;
   /** Files that the caller leaves out. With `onConflict`, a step that depends on one is skipped too. */
   readonly excludedPaths?: Iterable<string>;
-  /** Receives the steps of each batch once they are applied or skipped. */
+  /** Receives the steps of each transaction once they are applied or skipped. */
   readonly onDone?: (steps: readonly FileChangeStep[]) => void;
   readonly notify?: (message: string) => void;
   readonly show?: ProgressReporter;
@@ -80,7 +80,8 @@ export type BulkOperation = {
  * files that have expired.
  *
  * @throws OperationError if another client has changed one of the files, unless there is an
- * `onConflict`.
+ * `onConflict`. After a step may have been applied, every error has an unknown effect. Its `cause` then has
+ * the effect of the steps that `onDone` has not received.
  */
 export async function applySteps(
   client: Client,
@@ -108,33 +109,39 @@ export async function applySteps(
       await onExpired?.(path);
     }
   };
+  const reportDone = (done: readonly FileChangeStep[]): void => {
+    count += done.length;
+    onDone?.(done);
+    show?.(
+      () => `${stepCount ? `${formatBar(count, stepCount)} ` : ''}${formatFileCount(count)} done`,
+    );
+  };
   try {
     for await (const batch of toBatches(steps)) {
       if (isAtomic && !isWhole(batch)) {
         isAtomic = false;
         notify?.(`warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
       }
-      await (onConflict
-        ? applySkippingConflicts(apply, batch.steps, skippedPaths, onConflict)
-        : apply(batch.steps));
-      count += batch.steps.length;
-      onDone?.(batch.steps);
-      show?.(
-        () => `${stepCount ? `${formatBar(count, stepCount)} ` : ''}${formatFileCount(count)} done`,
-      );
+      if (onConflict)
+        await applySkippingConflicts(apply, batch.steps, skippedPaths, onConflict, reportDone);
+      else {
+        await apply(batch.steps);
+        reportDone(batch.steps);
+      }
     }
   } catch (error) {
     if (count > 0) notify?.(`${name} stopped after ${formatFileCount(count)}`);
+    const isUntouched = isAtomic && count === 0;
     const isExpired = error instanceof ClusterError && error.code === 'ERR_NO_LEASE';
     if (!(error instanceof ClusterError) || (error.code !== 'ERR_REV_MISMATCH' && !isExpired)) {
-      if (isAtomic) throw error;
+      if (isUntouched) throw error;
       throwWithUnknownEffect(error);
     }
-    const outcome = isAtomic ? 'nothing was changed' : `to finish, ${resumeAdvice}`;
+    const outcome = isUntouched ? 'nothing was changed' : `to finish, ${resumeAdvice}`;
     const line = isExpired
       ? `a file expired during ${name}; ${outcome}`
       : `another client changed a file during ${name}; ${outcome} (${error.message})`;
-    throw new OperationError(line, 'conflict', isAtomic ? 'none' : 'unknown');
+    throw new OperationError(line, 'conflict', isUntouched ? 'none' : 'unknown', { cause: error });
   }
   return { count: count - expiredCount, isAtomic };
 }
@@ -152,13 +159,13 @@ async function applySkippingConflicts(
   steps: readonly FileChangeStep[],
   skippedPaths: Set<string>,
   onConflict: ConflictListener,
+  onDone: (steps: readonly FileChangeStep[]) => void,
 ): Promise<void> {
   const isDependent = ({ dependsOn }: FileChangeStep): boolean =>
     dependsOn !== undefined && skippedPaths.has(dependsOn);
   for (const { items, halve } of listAttempts(steps)) {
     const hasDependent = items.some(isDependent);
-    try {
-      if (!hasDependent && (await tryApplyBatch(apply, items))) continue;
+    if (hasDependent || !(await tryApplyBatch(apply, items))) {
       if (items.length > 1) {
         halve();
         continue;
@@ -166,11 +173,8 @@ async function applySkippingConflicts(
       const path = (items[0]?.write ?? items[0]?.remove)?.path ?? '';
       skippedPaths.add(path);
       await onConflict(path, hasDependent);
-    } catch (error) {
-      // Another part of the batch may have been applied.
-      if (items !== steps) throwWithUnknownEffect(error);
-      throw error;
     }
+    onDone(items);
   }
 }
 
@@ -199,7 +203,10 @@ async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Pro
     const { unchangedSince: ifRevision, ...lease } = terms(write);
     if (write.mustExist) await client.set(write.path, write.body, { ...lease, ifRevision });
     else await sendAlone(client, put(write.path, write.body, terms(write)));
-    if (remove) await client.delete(remove.path, { ifRevision: remove.revision });
+    if (remove)
+      await client
+        .delete(remove.path, { ifRevision: remove.revision })
+        .catch(throwWithUnknownEffect);
     return;
   }
   const { succeeded } = await client.transact({

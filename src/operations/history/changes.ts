@@ -11,6 +11,7 @@ import {
   isGuess,
   isOmittedQueueWrite,
   isSupervisorRecord,
+  isUndoable,
   type LoggedChange,
   mayPredate,
   narrateIntent,
@@ -92,7 +93,7 @@ export async function describeChanges(
   await visitSelected(client, path, range, (record) => {
     if (readIntent(record.source).target !== null) undoRevisions.push(record.revision);
     log.add(record);
-    return ++count < limits.webUndoFilesMax;
+    return !isUndoable(record) || ++count < limits.webUndoFilesMax;
   });
   // A page shows no more rows than this, whatever range it requests.
   const shown = log.finish().slice(-limits.webHistoryRowsMax);
@@ -202,25 +203,26 @@ export async function findChange(
   return { change, mayPredateHistory: mayPredate(change, from - 1) };
 }
 
-/** Returns true if the write at `revision` is the target of a move, so that reverting it alone would discard the only copy. */
-export async function isMoveTarget(client: Client, revision: number): Promise<boolean> {
+/** Returns true if the write at `revision` is one end of a move, so that reverting it alone would leave no copy or two. */
+export async function isPartOfMove(client: Client, revision: number): Promise<boolean> {
   const records: WriteRecord[] = [];
   const range = {
     min: Math.max(1, revision - 1),
     max: Math.min(revision + 1, await client.revision()),
   };
   await visitSelected(client, rootPath, range, (record) => records.push(record) > 0);
-  const write = records.find((record) => record.revision === revision && record.kind === 'set');
-  if (write === undefined) return false;
+  const own = records.find((record) => record.revision === revision);
+  if (own === undefined) return false;
   for (const other of records) {
     if (
-      other.kind !== 'delete' ||
-      other.path === write.path ||
-      toSenderKey(other) !== toSenderKey(write)
+      other.kind === own.kind ||
+      other.path === own.path ||
+      toSenderKey(other) !== toSenderKey(own)
     )
       continue;
-    const { before } = await readVersions(client, other.path, other.revision);
-    const { after } = await readVersions(client, write.path, revision);
+    const [write, deletion] = own.kind === 'set' ? [own, other] : [other, own];
+    const { before } = await readVersions(client, deletion.path, deletion.revision);
+    const { after } = await readVersions(client, write.path, write.revision);
     if (before !== null && after !== null && sameBytes(before, after)) return true;
   }
   return false;

@@ -2,7 +2,12 @@
 import { limits, must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { isAtOrBelow, type Path } from '../../core/paths/index.ts';
-import { isOmittedQueueWrite, isOperatorWrite } from '../../core/undo/index.ts';
+import {
+  isByMove,
+  isOmittedQueueWrite,
+  isOperatorWrite,
+  isUndoable,
+} from '../../core/undo/index.ts';
 import type { PastChange } from '../../protocol/native/index.ts';
 import { ignoreErrors, OperationError } from '../errors.ts';
 import { isClusterPath } from '../files/listing.ts';
@@ -16,6 +21,10 @@ export type HistoryEntry = {
   readonly by: { readonly name: string; readonly address: string; readonly timeMs: number } | null;
   /** True if the file was attached to a lease before this change. */
   readonly wasLeased: boolean;
+  /** True for a file with a lease, and for one with a TTL unless an operator made the change. */
+  readonly isExpiring: boolean;
+  /** The new path, if `doozer mv` or a rename deleted the file, and the caller may read that path. */
+  readonly movedTo?: string | undefined;
 };
 
 /** The changes in the revisions `from` to `to`, latest first. */
@@ -73,6 +82,7 @@ export async function readLatestChanges(
   path: Path,
   range: Partial<RevisionRange>,
   count: number,
+  isSelected: (record: PastChange) => boolean = () => true,
 ): Promise<HistoryPage> {
   // The members' heartbeats under /ctl would crowd out everything else in the root's history.
   const isShown = ({ kind, path: own, previous, source }: PastChange): boolean =>
@@ -82,7 +92,7 @@ export async function readLatestChanges(
     (isClusterPath(path) || !isClusterPath(own));
   const { min = 1, max = Number.POSITIVE_INFINITY } = range;
   const to = Math.min(max, await client.revision());
-  const entries: HistoryEntry[] = [];
+  const found: PastChange[] = [];
   let from = to + 1;
   let isOldest = to === 0;
   let gapsThrough = 0;
@@ -91,7 +101,8 @@ export async function readLatestChanges(
     const records: PastChange[] = [];
     const collect = (record: PastChange): boolean => {
       // One entry beyond a page shows that there are more.
-      if (isShown(record) && records.push(record) > count + 1) records.shift();
+      if (isShown(record) && isSelected(record) && records.push(record) > count + 1)
+        records.shift();
       return true;
     };
     const read = await visitWrites(
@@ -101,31 +112,53 @@ export async function readLatestChanges(
       collect,
       true,
     );
-    entries.push(
-      ...records
-        .filter(({ revision }) => revision >= read.from)
-        .reverse()
-        .map(toEntry),
-    );
+    found.push(...records.filter(({ revision }) => revision >= read.from).reverse());
     isOldest = read.from > start || start === 1;
     from = read.from;
     gapsThrough = Math.max(gapsThrough, read.gapsThrough);
-    if (entries.length <= count) continue;
-    entries.length = count;
-    from = must(entries.at(-1), 'a full page must have entries').revision;
+    if (found.length <= count) continue;
+    found.length = count;
+    from = must(found.at(-1), 'a full page must have entries').revision;
     isOldest = false;
     break;
   }
+  const targets = await findMoveTargets(client, found);
+  const entries = found.map((record) => toEntry(record, targets.get(record.revision)));
   return { entries, from, to, isOldest, gapsThrough: gapsThrough < from ? 0 : gapsThrough };
 }
 
-const toEntry = ({ by, kind, path, previous, revision }: PastChange): HistoryEntry => ({
-  revision,
-  path,
-  kind: kind === 'delete' ? 'deleted' : previous === null ? 'created' : 'changed',
-  by: by && { name: by.name, address: by.address, timeMs: by.time },
-  wasLeased: previous?.isLeased === true,
-});
+/** Returns the new path for the revision of each deletion that belongs to a move. `records` are latest first. */
+async function findMoveTargets(
+  client: Client,
+  records: readonly PastChange[],
+): Promise<Map<number, string>> {
+  const pathByRevision = new Map<number, string>();
+  const moved = records.filter(({ kind, source }) => kind === 'delete' && isByMove(source));
+  for (const [tag, deletions] of Map.groupBy(moved, ({ source }) => source?.tag)) {
+    const revisions = new Set(deletions.map(({ revision }) => revision));
+    const range = { min: Math.min(...revisions) - 1, max: Math.max(...revisions) - 1 };
+    const visit = ({ kind, path, revision, source }: PastChange): boolean => {
+      if (kind === 'set' && source?.tag === tag && revisions.has(revision + 1))
+        pathByRevision.set(revision + 1, path);
+      return true;
+    };
+    await visitWrites(client, '/**', range, visit, true).catch(ignoreErrors('ERR_ACCESS_DENIED'));
+  }
+  return pathByRevision;
+}
+
+function toEntry(record: PastChange, movedTo: string | undefined): HistoryEntry {
+  const { by, kind, path, previous, revision } = record;
+  return {
+    revision,
+    path,
+    kind: kind === 'delete' ? 'deleted' : previous === null ? 'created' : 'changed',
+    by: by && { name: by.name, address: by.address, timeMs: by.time },
+    wasLeased: previous?.isLeased === true,
+    isExpiring: !isUndoable(record),
+    movedTo,
+  };
+}
 
 /** The expiry of the version that a change replaced. */
 export type ReplacedExpiry = {

@@ -50,6 +50,7 @@ export class FileCollector {
     if (this.#selection.omits(record)) return;
     const known = this.#fileByPath.get(path)?.file;
     if (known === undefined && this.#matches?.(record) === false) return;
+    if (known === undefined || this.#matches === null) this.#plan.queueMoves.follow(record);
     await this.#jobRecords.follow(record, readPrevious);
     const storePrevious = async (): Promise<PastFile | null> =>
       previous && this.#plan.storeVersion(previous, await readPrevious());
@@ -77,6 +78,7 @@ export class FileCollector {
   async finish(client: Client, after: number): Promise<void> {
     const plan = this.#plan;
     const { protectsQueueFile } = this.#selection;
+    await plan.queueMoves.dropOutdated(client);
     const hasGaps = plan.gapsEndRevision > 0;
     const files = [...this.#fileByPath.values()];
     for (let at = 0; at < files.length; at += concurrentReadsMax) {

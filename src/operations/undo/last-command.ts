@@ -89,7 +89,8 @@ async function findFirstOpen(
 ): Promise<NamedChange | null> {
   for (const candidate of candidates.slice(0, limits.undoLastCommandsMax)) {
     const plan = await planChange(toChangeTarget(selection, { kind: 'id', id: candidate.id }));
-    if (plan.changes.length + plan.rewrites.length > 0) return candidate;
+    if (plan.changes.length + plan.rewrites.length + plan.queueMoves.sourceByTarget.size > 0)
+      return candidate;
   }
   return null;
 }

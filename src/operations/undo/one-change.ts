@@ -1,5 +1,6 @@
 // Plans the undo of the change that a write belongs to, in memory and from one node's history.
 import {
+  type ChangeReference,
   ClusterError,
   formatShellCommand,
   limits,
@@ -18,10 +19,10 @@ import {
 } from '../../core/undo/index.ts';
 import { ignoreErrors, OperationError } from '../errors.ts';
 import { findChange } from '../history/changes.ts';
-import { findUnselectedWrites } from './doubts.ts';
 import { planFromHistory } from './from-history.ts';
 import { FilePlan, type StoredBody } from './plan.ts';
 import { toChangeTarget } from './request.ts';
+import { findUnselectedWrites } from './risks.ts';
 import { selectSubtree } from './selection.ts';
 
 /** Holds the values of a plan for a caller without a disk. */
@@ -56,6 +57,7 @@ export type PlannedUndo = {
   /** The directory that the plan covers. For a move, it is the root instead of the requested one. */
   readonly directory: string;
   readonly change: Change;
+  readonly reference: ChangeReference;
   readonly plan: FilePlan;
   readonly bodies: MemoryBodies;
   readonly hasFilesElsewhere: boolean;
@@ -115,5 +117,12 @@ export async function planUndo(
   const mayMoveOut = written !== null && found.change.deletedCount > 0;
   if (movedFrom !== null || mayMoveOut || (busy !== null && found.change.writtenCount > 0))
     return planUndo(client, rootPath, revision);
-  return { ...found, directory, plan, bodies, hasFilesElsewhere: (any ?? busy) !== null };
+  return {
+    ...found,
+    reference,
+    directory,
+    plan,
+    bodies,
+    hasFilesElsewhere: (any ?? busy) !== null,
+  };
 }

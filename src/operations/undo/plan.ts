@@ -12,6 +12,7 @@ import {
 } from '../../core/undo/index.ts';
 import { OperationError } from '../errors.ts';
 import type { FileChangeStep } from '../files/change-step.ts';
+import { QueueMoves } from './queue-moves.ts';
 import type { SelectedArgument, Selection } from './selection.ts';
 
 /** Holds the values of a plan, which may not fit in memory. */
@@ -54,6 +55,7 @@ export class FilePlan extends UndoPlan<PlannedChange> {
   readonly unchangedArguments: Set<SelectedArgument>;
   /** The prefixes of the etcd twins that differ from the backup. */
   readonly changedEtcdTwins = new Set<string>();
+  readonly queueMoves = new QueueMoves();
 
   constructor(bodies: PlanBodies, selection: Selection, options: Omit<PlanOptions, 'isProtected'>) {
     super({ ...options, isProtected: selection.isProtected });
@@ -82,7 +84,10 @@ export class FilePlan extends UndoPlan<PlannedChange> {
 
   override add(file: PlannedChange, isChangedLater: boolean): void {
     this.#recordPath(file.path);
-    super.add(file, isChangedLater);
+    const isSame = file.past?.fingerprint === file.current?.fingerprint;
+    if (!this.queueMoves.has(file.path)) super.add(file, isChangedLater);
+    else if (isSame) this.unchangedCount += 1;
+    else super.skip(file, 'movedQueue');
   }
 
   override skip(file: PlannedChange, reason: SkipReason): void {

@@ -1,4 +1,4 @@
-import type { Client } from '../../client/index.ts';
+import type { Client, Health } from '../../client/index.ts';
 import { groupProblems, readStatus } from '../../operations/status/read-status.ts';
 import type { NodeResponse, NodeSource } from '../../operations/status/survey.ts';
 import { type BackupFacts, toBackupFacts } from './backup-facts.ts';
@@ -42,15 +42,22 @@ export type MemberFacts = {
 /** The maximum displayed length of a member's self-reported host name. */
 const hostnameLengthMax = 100;
 
+/** Uses only the leader's report. The relayed ones differ in age, which would look like lag during writes. */
+function findLag({ commitIndex, members, nodeId }: Health, id: string): number | null {
+  if (id === nodeId) return 0;
+  const matchedIndex = members.find((member) => member.id === id)?.matchedIndex ?? null;
+  return matchedIndex === null ? null : Math.max(0, commitIndex - matchedIndex);
+}
+
 /** Returns what `doozer status` finds, and the facts of the page's own node. `query` asks another node. */
 export async function readFacts(client: Client, query: NodeSource['query']): Promise<ClusterFacts> {
   const health = await client.admin.health();
   // The other clocks are measured against this one.
   const first = { kind: 'health', health, clockOffset: { aheadMs: 0, uncertaintyMs: 0 } } as const;
-  let hasStore = false;
+  const healths = [health];
   const queryOther = async (address: string): Promise<NodeResponse> => {
     const response = await query(address);
-    if (response.kind === 'health' && response.health.backup) hasStore = true;
+    if (response.kind === 'health') healths.push(response.health);
     return response;
   };
   const status = await readStatus(client, {
@@ -66,9 +73,9 @@ export async function readFacts(client: Client, query: NodeSource['query']): Pro
   const textByPath = new Map(
     files.map((file) => [file.path, file.text().slice(0, hostnameLengthMax)]),
   );
-  const hasLeader = status.leader !== null;
+  const leader = healths.find(({ nodeId }) => nodeId === status.leader);
   const members = status.members.map(
-    ({ address, lag, node, part, reason, silentMs, slot, version }): MemberFacts => ({
+    ({ address, node, part, reason, silentMs, slot, version }): MemberFacts => ({
       id: node,
       address,
       part,
@@ -76,8 +83,8 @@ export async function readFacts(client: Client, query: NodeSource['query']): Pro
       hostname: textByPath.get(`/ctl/node/${node}/hostname`) ?? null,
       version: version ?? textByPath.get(`/ctl/node/${node}/version`) ?? null,
       isSilent: reason !== null,
-      lagEntries: hasLeader && reason === null ? lag : null,
-      silentMs: hasLeader ? silentMs : null,
+      lagEntries: leader && reason === null ? findLag(leader, node) : null,
+      silentMs: leader ? silentMs : null,
     }),
   );
   const alarms = groupProblems([...status.problems, ...status.warnings]).map(
@@ -99,6 +106,9 @@ export async function readFacts(client: Client, query: NodeSource['query']): Pro
     dataBytes: health.dataBytes,
     memory: health.memory ?? null,
     disk: health.disk ?? null,
-    backup: toBackupFacts(health, hasStore),
+    backup: toBackupFacts(
+      health,
+      healths.slice(1).some(({ backup }) => backup),
+    ),
   };
 }

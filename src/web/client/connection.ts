@@ -4,7 +4,7 @@ import { type ChangePurpose, ClusterError, createPrng } from '../../base/index.t
 import { type Calendar, Client } from '../../client/index.ts';
 import type { Clock, Socket } from '../../io/interfaces/index.ts';
 import { OperationError } from '../../operations/errors.ts';
-import { RequestError, toSocketUrl } from '../api.ts';
+import { RequestError, toSocketUrl, withoutOperationNumber } from '../api.ts';
 import { fetchTicket } from '../session.ts';
 
 // A timer would delay each request by up to 4 ms, and by a second in a hidden tab.
@@ -97,7 +97,7 @@ export function toRequestError(error: unknown, isWrite = false): unknown {
     isWrite && error.effect === 'unknown' ? 'unknown' : isConflict ? 'conflict' : 'rejected';
   return new RequestError(
     outcome,
-    error.message
+    withoutOperationNumber(error.message)
       .replace(/; nothing was changed/, '')
       .replace(/^./, (first) => first.toUpperCase()),
   );
@@ -106,11 +106,18 @@ export function toRequestError(error: unknown, isWrite = false): unknown {
 export const withReader = <T>(read: (client: Client) => Promise<T>): Promise<T> =>
   read(getReader()).catch((error: unknown) => Promise.reject(toRequestError(error)));
 
-/** Adds what the earlier transactions have done to the error of a later one. */
-export function toPartialFailure(error: unknown, progress: string): unknown {
-  const failure = toRequestError(error, true);
+/**
+ * Converts an error of `applySteps`. The caller knows which steps are done, so only the last request can have an
+ * unknown outcome.
+ * @param progress What the earlier transactions have done, or `null` if nothing.
+ */
+export function toStepsFailure(error: unknown, progress: string | null): unknown {
+  const failure = toRequestError(error);
   if (!(failure instanceof RequestError)) return failure;
-  const isConflict = error instanceof OperationError && error.kind === 'conflict';
-  const outcome = failure.outcome === 'unknown' && !isConflict ? 'unknown' : 'partial';
-  return new RequestError(outcome, `${progress}, and then stopped: ${failure.message}`);
+  const { cause } = error as Error;
+  const last = cause instanceof ClusterError ? cause : (error as ClusterError | OperationError);
+  const outcome =
+    last.effect === 'unknown' ? 'unknown' : progress === null ? failure.outcome : 'partial';
+  const prefix = progress === null ? '' : `${progress}, and then stopped: `;
+  return new RequestError(outcome, prefix + failure.message);
 }

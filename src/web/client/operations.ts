@@ -4,6 +4,7 @@ export { resetReader } from './connection.ts';
 export { readDirectory } from './directory.ts';
 export { formatExport } from './export-json.ts';
 export {
+  findDeletedPaths,
   readChangeExpiry,
   readChangeNotes,
   readChangeVersions,
@@ -20,4 +21,4 @@ export {
 } from './programs.ts';
 export { Rename } from './rename.ts';
 export { openReportReader, readClusterFacts } from './reports.ts';
-export { isRenamedHere, UndoRun } from './undo.ts';
+export { isRenamed, UndoRun } from './undo.ts';

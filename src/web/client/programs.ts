@@ -3,6 +3,7 @@ import { limits } from '../../base/index.ts';
 import { listMistakes, listObjections, toStatusQuery } from '../../client/index.ts';
 import { compareDocuments, formatOfDocument } from '../../core/documents/index.ts';
 import { checkRemoval, checkWrite, type Finding } from '../../operations/config/write-check.ts';
+import { type DoubtName, doubts } from '../../operations/doubts.ts';
 import { directoryPrefix } from '../../operations/files/listing.ts';
 import { findPrograms } from '../../operations/locks/lock-programs.ts';
 import {
@@ -14,7 +15,17 @@ import { withReader } from './connection.ts';
 import { type ProgramReport, toProgramReport } from './program-report.ts';
 
 /** Why a change was not made. */
-export type Objection = { readonly summary: string; readonly details: readonly string[] };
+export type Objection = {
+  readonly summary: string;
+  readonly details: readonly string[];
+  /** What the user accepts by going ahead. */
+  readonly warning: string;
+};
+
+const toWarning = (doubt: DoubtName): string =>
+  doubt === 'rejected'
+    ? 'A program that rejects the value keeps its last one, and may fail at its next start.'
+    : `Go ahead only if it does not matter that ${doubts[doubt].when}.`;
 
 const waitMs = limits.configSurveyMs;
 
@@ -55,7 +66,11 @@ export const offerValue = (
     ];
     const [summary = '', ...others] = first?.reason.split('\n  ') ?? [];
     const objection = first
-      ? { summary, details: [...others, ...listSurveyFindings(survey)] }
+      ? {
+          summary,
+          details: [...others, ...listSurveyFindings(survey)],
+          warning: toWarning(first.doubt),
+        }
       : null;
     return { report: toProgramReport(survey, path), objection };
   });
@@ -100,10 +115,12 @@ export async function findFirstObjection(
       return {
         summary: `the change is too large for the programs that follow ${finding.followed} to check`,
         details: [],
+        warning: toWarning(finding.kind),
       };
     return {
       summary: findObjection(finding.survey) ?? 'a node did not respond',
       details: listSurveyFindings(finding.survey),
+      warning: toWarning(finding.kind),
     };
   }
   return null;

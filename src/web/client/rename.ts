@@ -7,7 +7,7 @@ import { RequestError } from '../api.ts';
 import { formatPath } from '../etcd-keys.ts';
 import { formatCount, formatNumber } from '../format.ts';
 import { canWrite } from '../session.ts';
-import { openWriter, toPartialFailure, toRequestError, withReader } from './connection.ts';
+import { openWriter, toStepsFailure, withReader } from './connection.ts';
 import { findFirstObjection, type Objection } from './programs.ts';
 
 type RenameSteps = {
@@ -102,9 +102,7 @@ export class Rename {
         onDone,
       });
     } catch (error) {
-      throw this.movedCount === 0
-        ? toRequestError(error, true)
-        : toPartialFailure(error, formatProgress());
+      throw toStepsFailure(error, this.movedCount === 0 ? null : formatProgress());
     }
     return true;
   }

@@ -1,31 +1,27 @@
 // Plans and applies the undo of one change as `doozer undo --change` does, from this node's history.
-import { limits, undoActions } from '../../base/index.ts';
+import { formatShellCommand, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { Path } from '../../core/paths/index.ts';
 import { type Excerpt, previewBody } from '../../core/secrets/index.ts';
 import {
   describeAction,
   describeGaps,
-  describeLastCopies,
   formatChangeName,
   isGuess,
   listPlanWarnings,
   readIntent,
   skipReasons,
 } from '../../core/undo/index.ts';
-import { ignoreErrors } from '../../operations/errors.ts';
-import { applySteps } from '../../operations/files/steps.ts';
-import { isMoveTarget } from '../../operations/history/changes.ts';
+import { isPartOfMove } from '../../operations/history/changes.ts';
+import { toUndoPurpose, UndoExecution } from '../../operations/undo/execution.ts';
 import { formatUndoCommand, type PlannedUndo, planUndo } from '../../operations/undo/one-change.ts';
 import type { PastFile, PlannedChange } from '../../operations/undo/plan.ts';
+import { adviseOnMovedQueues } from '../../operations/undo/queue-moves.ts';
 import { formatCount, formatNumber } from '../format.ts';
 import { canWrite } from '../session.ts';
-import { isSameBody } from '../stored.ts';
-import { openWriter, toPartialFailure, toRequestError, withReader } from './connection.ts';
+import { openWriter, toStepsFailure, withReader } from './connection.ts';
 import type { Objection } from './programs.ts';
 import { checkValues } from './programs.ts';
-
-export type StepOutcome = 'applied' | 'excluded' | 'conflict' | 'lastCopy' | 'expired';
 
 /** An excerpt is `null` where the file does not exist. */
 export type UndoRow = {
@@ -36,8 +32,8 @@ export type UndoRow = {
   readonly bodies: { readonly before: Uint8Array | null; readonly after: Uint8Array | null };
 };
 
-export const isRenamedHere = (revision: number): Promise<boolean> =>
-  withReader((client) => isMoveTarget(client, revision));
+export const isRenamed = (revision: number): Promise<boolean> =>
+  withReader((client) => isPartOfMove(client, revision));
 
 /** The plan of one dialog, and the state that a second attempt continues from. */
 export class UndoRun {
@@ -45,11 +41,12 @@ export class UndoRun {
   readonly name: string;
   readonly isUndo: boolean;
   readonly isGuess: boolean;
-  readonly #outcomeByPath = new Map<string, StepOutcome>();
+  readonly execution: UndoExecution;
   #writer: Client | null = null;
 
   constructor(undo: PlannedUndo) {
     this.undo = undo;
+    this.execution = new UndoExecution(undo.plan);
     this.name = formatChangeName(undo.change);
     this.isUndo = readIntent(undo.change.first.source).target !== null;
     this.isGuess = isGuess(undo.change);
@@ -67,9 +64,11 @@ export class UndoRun {
   listWarnings(): string[] {
     const { plan } = this.undo;
     const gaps = plan.gapsEndRevision > 0 ? describeGaps(plan.gapsEndRevision) : null;
-    return [describeLastCopies(plan), gaps, ...listPlanWarnings(plan)].filter(
-      (text) => text !== null,
-    );
+    return [gaps, ...listPlanWarnings(plan)].filter((text) => text !== null);
+  }
+
+  listQueueAdvice(): string[] {
+    return adviseOnMovedQueues(this.undo.plan, (words) => formatShellCommand(['doozer', ...words]));
   }
 
   /** Returns the first steps, in their order. */
@@ -88,85 +87,38 @@ export class UndoRun {
       .map(({ file, reason }) => ({ ...this.#toRow(file), text: skipReasons[reason] }));
   }
 
-  listPaths(...outcomes: StepOutcome[]): string[] {
-    return [...this.#outcomeByPath]
-      .filter(([, outcome]) => outcomes.includes(outcome))
-      .map(([path]) => path);
-  }
-
   /** Leaves out the excluded files and those that the user may not write, and offers the rest to the programs. */
-  async prepare(excludedPaths: ReadonlySet<string>): Promise<Objection | null> {
-    if (this.#writer !== null) await this.#settle();
-    for (const { path } of this.undo.plan.changes) {
-      if (this.#outcomeByPath.get(path) === 'applied') continue;
-      this.#outcomeByPath.delete(path);
-      if (excludedPaths.has(path)) this.#outcomeByPath.set(path, 'excluded');
-      else if (!canWrite(path)) this.#outcomeByPath.set(path, 'conflict');
-    }
+  prepare(excludedPaths: ReadonlySet<string>): Promise<Objection | null> {
+    const { execution } = this;
+    execution.exclude((path) =>
+      excludedPaths.has(path) ? 'excluded' : canWrite(path) ? null : 'conflict',
+    );
     return checkValues(
-      this.#listOpenSteps().map(({ file }) => ({
-        path: file.path,
-        body: this.#getBody(file.past),
-      })),
+      execution
+        .listOpenSteps()
+        .map(({ file }) => ({ path: file.path, body: this.#getBody(file.past) })),
     );
   }
 
   async apply(showProgress: (text: string) => void): Promise<void> {
-    const { plan } = this.undo;
-    this.#writer ??= openWriter({ action: undoActions.plain, undoes: this.name });
-    const operation = { name: 'the undo', resumeAdvice: 'try again' };
-    const rewrites = plan.rewrites
-      .filter(({ path }) => canWrite(path))
-      .map((file) => ({ file, dependsOn: undefined }));
+    this.#writer ??= openWriter(toUndoPurpose(this.undo.plan, this.undo.reference));
+    const onProgress = (): void => showProgress(this.formatProgress());
     try {
-      await applySteps(this.#writer, plan.readSteps(this.#listOpenSteps()), {
-        ...operation,
-        excludedPaths: this.listPaths('excluded', 'conflict'),
-        onConflict: async (path, isDependent) =>
-          void this.#outcomeByPath.set(path, isDependent ? 'lastCopy' : 'conflict'),
-        onExpired: async (path) => void this.#outcomeByPath.set(path, 'expired'),
-        onDone: (steps) => {
-          for (const { remove, write } of steps) {
-            const path = (write ?? remove)?.path ?? '';
-            if (!this.#outcomeByPath.has(path)) this.#outcomeByPath.set(path, 'applied');
-          }
-          showProgress(this.formatProgress());
-        },
-      });
-      await applySteps(this.#writer, plan.readSteps(rewrites), {
-        ...operation,
-        onConflict: async () => {},
-      });
+      await this.execution.apply(this.#writer, { resumeAdvice: 'try again', onProgress });
     } catch (error) {
-      throw this.listPaths('applied').length === 0
-        ? toRequestError(error, true)
-        : toPartialFailure(error, this.formatProgress());
+      throw toStepsFailure(error, this.execution.appliedCount === 0 ? null : this.formatProgress());
     }
   }
 
   formatProgress(): string {
     const { changes, skipped } = this.undo.plan;
-    const total = changes.length - this.listPaths('excluded').length + skipped.length;
-    return `Undid ${formatNumber(this.listPaths('applied').length)} of ${formatCount(total, 'file')}`;
+    const omittedCount = this.execution.listPaths('excluded', 'alreadyUndone').length;
+    const total = changes.length + skipped.length - omittedCount;
+    return `Undid ${formatNumber(this.execution.appliedCount)} of ${formatCount(total, 'file')}`;
   }
 
   close(): void {
     void this.#writer?.close();
-  }
-
-  /** Finds the files that a transaction without a response has written. */
-  async #settle(): Promise<void> {
-    for (const { file } of this.#listOpenSteps().slice(0, limits.transactionOperationsMax)) {
-      const now = await withReader((client) =>
-        client.get(file.path).catch(ignoreErrors('ERR_IS_DIRECTORY')),
-      );
-      if (isSameBody(now?.body ?? null, this.#getBody(file.past)))
-        this.#outcomeByPath.set(file.path, 'applied');
-    }
-  }
-
-  #listOpenSteps() {
-    return this.undo.plan.listSteps().filter(({ file }) => !this.#outcomeByPath.has(file.path));
   }
 
   #getBody(version: PastFile | null): Uint8Array | null {

@@ -5,9 +5,6 @@ import { formatPath } from '../etcd-keys.ts';
 import { renderLines } from '../programs.tsx';
 import { confirmAction } from './confirm.tsx';
 
-export const rejectionWarning =
-  'A program that rejects the value keeps its last one, and may fail at its next start.';
-
 export const renderObjection = ({ details, summary }: Objection, outcome = 'Not saved') => (
   <div class="message bad objection">
     <b>
@@ -27,7 +24,7 @@ export const confirmDespite = async (
   objection === null ||
   confirmAction({
     title: `${verb} ${formatPath(path)} anyway?`,
-    body: [renderObjection(objection, 'Not changed'), <p>{rejectionWarning}</p>],
+    body: [renderObjection(objection, 'Not changed'), <p>{objection.warning}</p>],
     action: `${verb} anyway`,
     isDestructive: true,
     run: async () => null,

@@ -6,7 +6,7 @@ import type { Objection } from '../client/programs.ts';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { loadOperations } from '../load-operations.ts';
 import { expectConfirmation } from '../programs.tsx';
-import { rejectionWarning, renderObjection } from './ask-programs.tsx';
+import { renderObjection } from './ask-programs.tsx';
 import { type Confirmation, confirmAction, notify } from './confirm.tsx';
 
 type Check = { readonly report: ProgramReport; readonly objection: Objection | null };
@@ -70,7 +70,7 @@ export async function confirmCheckedSave(
     body: (
       <>
         {renderObjection(check.objection)}
-        <p>{rejectionWarning}</p>
+        <p>{check.objection.warning}</p>
       </>
     ),
     action: 'Save anyway',

@@ -3,6 +3,7 @@
 import { Component, type ComponentChildren, createRef, render } from 'preact';
 import { describeFailure, RequestError } from '../api.ts';
 import { session } from '../session.ts';
+import { requireConnection } from '../stream.ts';
 
 const noticeMs = 6000;
 
@@ -15,6 +16,8 @@ export type Confirmation = {
   /** Shows that button in red, and focuses Cancel. */
   readonly isDestructive?: boolean;
   readonly isWide?: boolean;
+  /** True if the action sends nothing, so that it needs no connection. */
+  readonly isLocal?: boolean;
   /**
    * Performs the action with the values of the body's fields, and returns the notice. If it throws,
    * the dialog stays open and shows why.
@@ -99,6 +102,7 @@ class Dialog extends Component<DialogProps, DialogState> {
     const form = new FormData(event.target as HTMLFormElement);
     this.setState({ error: '', isBusy: true });
     try {
+      if (!this.props.isLocal) await requireConnection();
       // Revisions and lease ids mean something else in another cluster, so they cannot guard a write.
       if (this.cluster !== '' && this.cluster !== session.cluster)
         throw new RequestError('conflict', 'The cluster was restored or replaced in the meantime');

@@ -117,6 +117,7 @@ export class Editor extends Component<EditorProps, EditorState> {
         body: `Your changes to ${this.draft.path} have not been saved.`,
         action: 'Discard',
         isDestructive: true,
+        isLocal: true,
         run: async () => null,
       }));
     if (isConfirmed) this.close();

@@ -40,6 +40,7 @@ export async function exportDirectory(directory: string): Promise<void> {
       </>
     ),
     action: 'Download',
+    isLocal: true,
     run: async () => {
       saveAs(name, formatExport(directory, files));
       return null;

@@ -1,4 +1,5 @@
 // The buttons of the selected file or directory, and their dialogs.
+import { Component } from 'preact';
 import { formatByteSize, isExpiringData, isExpiry, limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
@@ -35,19 +36,34 @@ export const canEdit = (path: string): boolean => canWrite(path) && !isControlPa
 /** Moves the focus to the details, for when the focused control is about to disappear. */
 export const focusDetails = () => document.getElementById('selected')?.focus();
 
-/** Returns a button whose failure before any write becomes a notice. */
-export function renderButton(label: string, action: () => Promise<unknown>) {
-  const onClick = async (event: MouseEvent) => {
-    // The second click of a double click would open a second dialog.
-    if (event.detail > 1) return;
+type ActionButtonProps = { readonly label: string; readonly action: () => Promise<unknown> };
+
+class ActionButton extends Component<ActionButtonProps> {
+  isBusy = false;
+
+  onClick = async (event: MouseEvent) => {
+    if (this.isBusy || event.detail > 1) return;
+    const { label, action } = this.props;
+    this.isBusy = true;
+    this.forceUpdate();
     await action().catch((error) => notify(`${label} failed: ${error.message}`, 'bad'));
+    this.isBusy = false;
+    this.forceUpdate();
   };
-  return (
-    <button key={label} type="button" onClick={onClick}>
-      {label}
-    </button>
-  );
+
+  render() {
+    return (
+      <button type="button" aria-disabled={this.isBusy} onClick={this.onClick}>
+        {this.props.label}
+      </button>
+    );
+  }
 }
+
+/** Returns a button that is busy until its action has ended. A failure before any write becomes a notice. */
+export const renderButton = (label: string, action: () => Promise<unknown>) => (
+  <ActionButton key={label} label={label} action={action} />
+);
 
 async function readExisting(path: string) {
   const { version } = await readPath(path);

@@ -47,7 +47,11 @@ export async function checkNewPath(path: string) {
   const { version, below } = await readPath(path);
   if (version.bytes !== null) throw reject(`${formatPath(path)} already exists`);
   if (below.count > 0) throw reject(`${path} is a directory`);
+  await checkNoFileAbove(path);
+  return version;
+}
+
+export async function checkNoFileAbove(path: string): Promise<void> {
   const above = await (await loadOperations()).findFileAbove(path);
   if (above !== null) throw reject(`${formatPath(above)} is a file, so nothing can be below it`);
-  return version;
 }

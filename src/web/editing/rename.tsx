@@ -9,7 +9,13 @@ import { parentPath } from '../paths.ts';
 import { readPath } from '../stored.ts';
 import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction } from './confirm.tsx';
-import { checkNewPath, parseTypedPath, reject, renderPathField } from './new-paths.tsx';
+import {
+  checkNewPath,
+  checkNoFileAbove,
+  parseTypedPath,
+  reject,
+  renderPathField,
+} from './new-paths.tsx';
 
 /** The prefix of Kubernetes' protobuf, in base64. */
 const objectPrefix = 'azhzA';
@@ -79,7 +85,7 @@ export async function renameDirectory(path: string, go: (path: string) => void):
         <p class="dim">
           No file is overwritten. More than {stepFilesMax} files or{' '}
           {formatByteSize(limits.transactionBytesMax)} move in several steps, between which clients
-          see both directories.
+          see both directories. To finish an interrupted rename, repeat it with Merge.
         </p>
       </>
     ),
@@ -93,6 +99,7 @@ export async function renameDirectory(path: string, go: (path: string) => void):
         throw reject(`Choose a name outside ${formatPath(path)}`);
       const { version, below } = await readPath(target);
       if (version.bytes !== null) throw reject(`${target} is a file`);
+      await checkNoFileAbove(target);
       await move.settle();
       if (move.movedCount > 0 && move.target !== null && target !== move.target)
         throw reject(

@@ -11,6 +11,7 @@ import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { loadOperations, readChange } from '../load-operations.ts';
 import { isSameBody, readPath } from '../stored.ts';
+import { requireConnection } from '../stream.ts';
 import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { writeOnce } from './first-attempt.ts';
@@ -22,13 +23,14 @@ import { redoWarning, undoChange } from './undo-change.tsx';
  * a program on a file that expires, the user confirms a diff.
  */
 export async function revert(
-  { kind, path, revision, wasLeased }: HistoryEntry,
+  { kind, movedTo, path, revision, wasLeased }: HistoryEntry,
   isUndo: boolean,
 ): Promise<void> {
   try {
-    const { checkValues, isRenamedHere, readChangeExpiry } = await loadOperations();
-    // Reverting only the new name would discard the only copy.
-    if (kind !== 'deleted' && (await isRenamedHere(revision)))
+    await requireConnection();
+    const { checkValues, isRenamed, readChangeExpiry } = await loadOperations();
+    // Reverting only one of the two names would leave no copy, or two.
+    if (movedTo !== undefined || (await isRenamed(revision)))
       return await undoChange('/', revision);
     const [bodies, { version }, past] = await Promise.all([
       readChange({ path, revision }),

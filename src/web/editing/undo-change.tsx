@@ -10,6 +10,7 @@ import { formatPath } from '../etcd-keys.ts';
 import { formatCount, formatNumber, formatTime } from '../format.ts';
 import { loadOperations } from '../load-operations.ts';
 import { renderExcerpt } from '../search/previews.tsx';
+import { requireConnection } from '../stream.ts';
 import { confirmDespite } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 
@@ -22,6 +23,11 @@ function formatPaths(paths: readonly string[], count = paths.length): string {
     (count > named.length ? ` and ${formatNumber(count - named.length)} more` : '')
   );
 }
+
+const capitalise = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
+
+const describeAlreadyUndone = ({ undo }: UndoRun): string =>
+  `This change is already undone below ${formatPath(undo.directory)}.`;
 
 const describeMissingStart = ({ undo }: UndoRun): string =>
   `This node's history may lack the start of the change. To use the backup, run "doozer undo ${undo.directory} --deleted --to TIME".`;
@@ -38,29 +44,34 @@ function describeRemainder(run: UndoRun): string[] {
   const describe = (paths: readonly string[], why: string): string | false =>
     paths.length > 0 && `Skipped ${formatPaths(paths)}: ${why}.`;
   const jobs = plan.listKeptJobs();
-  const failed = run.listPaths('conflict', 'lastCopy');
+  const failed = run.execution.listPaths('conflict', 'lastCopy');
   const options =
-    laterCount + run.listPaths('conflict').length > 0 ? ['--allow', 'later-writes'] : [];
+    laterCount + run.execution.listPaths('conflict').length > 0 ? ['--allow', 'later-writes'] : [];
   return [
     describeSkips('changedLater', 'changed again later'),
     describeSkips('leased', 'a file with a lease or TTL may be a lock'),
     describeSkips('program', 'a file with a TTL that a program has written or deleted'),
     describe(
-      [...plan.listSkipped('expired').map(({ path }) => path), ...run.listPaths('expired')],
+      [
+        ...plan.listSkipped('expired').map(({ path }) => path),
+        ...run.execution.listPaths('expired'),
+      ],
       'would have expired by now',
     ),
     describeSkips('supervisor', 'a record of "doozer run"'),
     describeSkips('job', 'recorded by a job, which would repeat its work'),
     jobs.length > 0 && `To rewind a job, undo the change from its directory: ${formatPaths(jobs)}.`,
     describe(
-      run.listPaths('conflict'),
+      run.execution.listPaths('conflict'),
       'changed meanwhile, not writable, or blocked by a file that must be removed first',
     ),
+    describeSkips('movedQueue', 'moved between queues'),
+    ...run.listQueueAdvice().map(capitalise),
     describeSkips('busyFile', 'the history has dropped its versions'),
     describeSkips('historyGap', 'the history no longer has this counter'),
-    describe(run.listPaths('lastCopy'), 'the only copy of a file that did not return'),
+    describe(run.execution.listPaths('lastCopy'), 'the only copy of a file that did not return'),
     laterCount + failed.length > 0 &&
-      `To undo them anyway${run.listPaths('excluded').length > 0 ? ', along with the files that you unchecked' : ''}, run "${run.formatCommand(...options)}".`,
+      `To undo them anyway${run.execution.listPaths('excluded').length > 0 ? ', along with the files that you unchecked' : ''}, run "${run.formatCommand(...options)}".`,
     mayPredateHistory && describeMissingStart(run),
   ].filter((sentence) => sentence !== false);
 }
@@ -74,10 +85,17 @@ async function apply(
   if (!(await confirmDespite('Change', directory, await run.prepare(excludedPaths)))) return null;
   await run.apply(showProgress);
   const remainder = describeRemainder(run);
+  const { execution } = run;
+  if (
+    remainder.length === 0 &&
+    execution.appliedCount === 0 &&
+    execution.listPaths('alreadyUndone').length > 0
+  )
+    return describeAlreadyUndone(run);
   if (remainder.length === 0)
     return plan.changes.length === 0
       ? 'The change is marked as undone.'
-      : `Undid the change to ${formatCount(run.listPaths('applied').length, 'file')}.`;
+      : `Undid the change to ${formatCount(run.execution.appliedCount, 'file')}.`;
   notify([`${run.formatProgress()}.`, ...remainder].join(' '), 'bad');
   return null;
 }
@@ -93,7 +111,8 @@ function renderWarnings(run: UndoRun) {
       'The client did not name its change, so this is a guess: the writes that it sent without a pause.',
     hasFilesElsewhere &&
       'The change also has files outside this directory. To include them, undo it from a directory further up.',
-    ...run.listWarnings().map((text) => `${text[0]?.toUpperCase()}${text.slice(1)}.`),
+    ...run.listWarnings().map((text) => `${capitalise(text)}.`),
+    ...run.listQueueAdvice().map(capitalise),
     plan.changes.some(({ path }) => path.startsWith('/etcd/registry/')) && (
       <>
         Kubernetes may delete restored objects again. Use <code>doozer undo</code>, which checks
@@ -185,18 +204,31 @@ function renderPlan(run: UndoRun) {
   );
 }
 
+/** Several buttons can lead to the same change, and its plan takes time. */
+let isUndoOpen = false;
+
 /**
  * @param shown The directory on the page.
  * @param revision Any write of the change.
  */
 export async function undoChange(shown: string, revision: number): Promise<void> {
-  const run = await (await loadOperations()).UndoRun.plan(shown, revision);
+  if (isUndoOpen) return;
+  isUndoOpen = true;
+  try {
+    await requireConnection();
+    await offerUndo(await (await loadOperations()).UndoRun.plan(shown, revision));
+  } finally {
+    isUndoOpen = false;
+  }
+}
+
+async function offerUndo(run: UndoRun): Promise<void> {
   const { directory, plan } = run.undo;
   const { changes: steps, rewrites } = plan;
   if (steps.length + rewrites.length === 0) {
     const remainder = describeRemainder(run);
     return remainder.length === 0
-      ? notify(`This change is already undone below ${formatPath(directory)}.`)
+      ? notify(describeAlreadyUndone(run))
       : notify(['Nothing can be undone.', ...remainder].join(' '), 'bad');
   }
   await confirmAction({

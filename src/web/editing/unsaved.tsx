@@ -42,6 +42,7 @@ export async function confirmSignOut(): Promise<void> {
       body: `Your changes to ${paths.join(', ')} have not been saved.`,
       action: 'Sign out',
       isDestructive: true,
+      isLocal: true,
       run: async () => null,
     }));
   if (isConfirmed) signOut();

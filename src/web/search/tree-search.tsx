@@ -4,6 +4,8 @@ import { hasRevealedValues, hideRevealedValues } from '../decoded-values.tsx';
 import { formatCount, formatNumber } from '../format.ts';
 import type { ListId } from '../list-id.ts';
 import type { Model } from '../model.ts';
+import { isControlPath } from '../paths.ts';
+import { DeletedPaths } from './deleted-paths.tsx';
 import type { Previews } from './previews.tsx';
 import { ValueSearch } from './value-search.ts';
 
@@ -16,6 +18,7 @@ export type TreeSearchDeps = {
   readonly closeList: (id: ListId) => void;
   readonly onTermsChanged: () => void;
   readonly draw: () => void;
+  readonly go: (path: string) => void;
 };
 
 const typingMs = 250;
@@ -98,7 +101,22 @@ export class TreeSearch {
         <span id="filter-note" class="dim" role="status">
           {this.#renderNote()}
         </span>
+        {this.#renderDeleted()}
       </div>
+    );
+  }
+
+  #renderDeleted() {
+    const list = this.#listId && this.#deps.model.getList(this.#listId);
+    if (list?.loaded !== true || list.more === 'looking') return null;
+    const { filter } = this.terms;
+    return (
+      <DeletedPaths
+        key={filter}
+        filter={filter}
+        startsAtOnce={list.lines.keys().every(isControlPath)}
+        go={this.#deps.go}
+      />
     );
   }
 

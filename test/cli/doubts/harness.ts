@@ -1,7 +1,7 @@
 // Tries each refusal and its nearest correct use on a new cluster, one whose history has expired, and a restored one.
 import { afterEach, describe, expect, test } from 'vitest';
 import { doozer } from '../../../src/cli/doozer/main.ts';
-import { listDoubts } from '../../../src/cli/kit/doubts/insistence.ts';
+import { listDoubts } from '../../../src/cli/kit/insistence.ts';
 import { runOfflineCommand, TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { rejectUnknownOptions } from '../../support/options.ts';
 import { pickColumns } from '../../support/scale.ts';

@@ -78,6 +78,57 @@ it("lists an operator's changes to a queue, and its work only under its own path
   expect(changes).toEqual([]);
 });
 
+it.each([
+  () => '--last',
+  () => `/ --to ${revision}`,
+  () => `${shop}/hooks ${shop}-new/hooks --to ${revision} --force`,
+])(
+  'leaves a moved queue alone, and names the move that returns its present jobs (%#)',
+  async (target) => {
+    const waiting = await queue.add({ data: 'waiting' });
+    revision = await client().revision();
+    await run(`mv ${shop} ${shop}-new`);
+    const moved = openQueueFiles(client(), `${shop}-new/hooks`);
+    await moved.finish(accepted.replace(shop, `${shop}-new`));
+    const later = await moved.add({ data: 'later' });
+    const jobs = await moved.list('ready');
+
+    const { errors, status } = await run(`undo ${target()} --yes`);
+    expect([status, await queue.list('ready'), await moved.list('ready')]).toEqual([1, [], jobs]);
+    const remedy = `mv -T ${shop}-new/hooks/.queue ${shop}/hooks/.queue`;
+    expect(errors).toContain(remedy);
+    expect((await run(`undo ${target()} --yes`)).errors).toContain(remedy);
+
+    await run(remedy);
+    const left = [waiting, later.replace('-new', '')];
+    expect(await queue.list('ready')).toEqual(left);
+    expect((await run(`undo / --to ${revision} --yes`)).errors).not.toContain('mv -T');
+    expect(await queue.list('ready')).toEqual(left);
+  },
+);
+
+it.each(['', '-new'])(
+  'neither copies nor deletes jobs if only one end of their move is selected (%#)',
+  async (suffix) => {
+    revision = await client().revision();
+    await run(`mv ${shop} ${shop}-new`);
+    expect((await run(`undo ${shop}${suffix} --to ${revision} --yes --force`)).errors).toContain(
+      'does not move jobs back',
+    );
+    const moved = openQueueFiles(client(), `${shop}-new/hooks`);
+    expect([await queue.list('ready'), (await moved.list('ready')).length]).toEqual([[], 1]);
+  },
+);
+
+it('returns a job that was moved out of all queues', async () => {
+  await run(`mv ${accepted} ${shop}/saved`);
+  expect((await run('undo --last --yes')).status).toBe(0);
+  expect([await queue.list('ready'), await client().get(`${shop}/saved`)]).toEqual([
+    [accepted],
+    null,
+  ]);
+});
+
 it('does not make a job fail again that has finished after its retry', async () => {
   await queue.add({ data: 1, attempts: 1, error: 'no' }, 'failed/~');
   await run(`jobs retry ${shop}/hooks --all`);

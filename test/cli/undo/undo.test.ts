@@ -119,7 +119,7 @@ describe('doozer undo --to', () => {
     await client().deleteTree(dir);
     // The conflict is reported before the second transaction, to an output that fails by then.
     const stopping = withPrompt(async () => {
-      await fill(dir, { '1/100': '100' });
+      await fill(dir, { '1/100': 'another value' });
       stopping.write = () => Promise.reject(new CliError('the disk is full'));
       return 'y';
     });

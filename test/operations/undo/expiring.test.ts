@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { toExpiry } from '../../../src/base/index.ts';
 import { applySteps } from '../../../src/operations/files/steps.ts';
 import { planTransfer } from '../../../src/operations/files/transfer.ts';
-import { isMoveTarget } from '../../../src/operations/history/changes.ts';
+import { isPartOfMove } from '../../../src/operations/history/changes.ts';
 import { planUndo } from '../../../src/operations/undo/one-change.ts';
 import { useSite } from './site.ts';
 
@@ -139,7 +139,7 @@ it("finds a rename from the web view's Revert", async () => {
   const expiry = await setKey('old/a');
   await move('old', 'new');
   const { revision } = await site.program.get(path('new/a'));
-  expect(await isMoveTarget(site.program, revision)).toBe(true);
+  expect(await isPartOfMove(site.program, revision)).toBe(true);
   const { plan } = await planUndo(site.program, '/', revision);
   await applySteps(site.user, plan.readSteps(), operation);
   expect([await site.read(), await readLease('old/a')]).toEqual([{ 'old/a': 'old/a' }, expiry]);

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { del, put } from '../../../src/client/connect/index.ts';
 import { countFiles, formatChangeName, formatRange } from '../../../src/core/undo/index.ts';
-import { findUnselectedWrites } from '../../../src/operations/undo/doubts.ts';
+import { findUnselectedWrites } from '../../../src/operations/undo/risks.ts';
 import { useSite } from './site.ts';
 
 const site = useSite();

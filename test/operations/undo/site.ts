@@ -9,8 +9,8 @@ import {
 import { type Client, del, put } from '../../../src/client/connect/index.ts';
 import { ChangeLog, toFingerprint } from '../../../src/core/undo/index.ts';
 import { isClusterPath } from '../../../src/operations/files/listing.ts';
-import { applySteps } from '../../../src/operations/files/steps.ts';
 import { readHistory } from '../../../src/operations/history/retained-history.ts';
+import { UndoExecution } from '../../../src/operations/undo/execution.ts';
 import { planFromHistory } from '../../../src/operations/undo/from-history.ts';
 import { FilePlan } from '../../../src/operations/undo/plan.ts';
 import { toChangeTarget, type UndoTarget } from '../../../src/operations/undo/request.ts';
@@ -124,8 +124,7 @@ class Site {
     const undoes = formatChangeReference(
       change ?? { kind: 'range', first: options.to + 1, last: await this.program.revision() },
     );
-    const operation = { name: 'the undo', resumeAdvice: '', onConflict: async () => {} };
-    const apply = (user) => applySteps(user, planned.plan.readSteps(), operation);
+    const apply = (user) => new UndoExecution(planned.plan).apply(user, { resumeAdvice: '' });
     return { ...planned, id: await this.change(apply, { action: undoActions.plain, undoes }) };
   }
 

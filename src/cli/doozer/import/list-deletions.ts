@@ -1,5 +1,5 @@
 import { groupListDeletions, type ImportInput } from '../../../operations/files/import.ts';
-import type { Insistence } from '../../kit/doubts/insistence.ts';
+import type { Insistence } from '../../kit/insistence.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
 import { formatNames } from '../../kit/output/name-list.ts';
 

@@ -1,4 +1,4 @@
-import type { Insistence } from '../../kit/doubts/insistence.ts';
+import type { Insistence } from '../../kit/insistence.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
 import { formatNames } from '../../kit/output/name-list.ts';
 

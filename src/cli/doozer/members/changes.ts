@@ -3,7 +3,7 @@ import { parseAddress } from '../../../client/discovery/index.ts';
 import type { Client, Health } from '../../../client/index.ts';
 import { isUnresponsive, type Pace } from '../../../core/health/index.ts';
 import { durationText } from '../../kit/arguments/durations.ts';
-import type { Insistence } from '../../kit/doubts/insistence.ts';
+import type { Insistence } from '../../kit/insistence.ts';
 import { CliError } from '../../kit/output/cli-error.ts';
 import { formatElapsed } from '../../kit/output/table.ts';
 import { queryConnectedNode, withNodeClient } from '../status/survey.ts';

@@ -55,6 +55,11 @@ export class UndoCommands {
     );
   }
 
+  /** Returns another command than `undo`, for the same cluster. */
+  formatOther(words: readonly string[]): string {
+    return formatDoozerCommand(this.#context, ...words);
+  }
+
   /** Repeats the doubts that this command has lifted, except that the next one asks again. */
   #listInsistingWords(added: readonly string[]): string[] {
     const { force, allow = [] } = this.#context.options;

@@ -177,6 +177,7 @@ async function followLaterWrites(
   ): Promise<void> => {
     const { path, previous } = record;
     if (selection.protectsQueueFile(path)) return queueFiles.add(record, readPrevious);
+    if (!isClaim(path)) plan.queueMoves.follow(record);
     await jobRecords.follow(record, readPrevious);
     await operatorWrites.follow(
       record,

@@ -24,6 +24,7 @@ const shortenedSkips = [
   ['oldNode', 'with a lease or TTL'],
   ['supervisor', 'of "doozer run"'],
   ['job', 'records of jobs'],
+  ['movedQueue', 'of a moved queue'],
   ['createdLater', 'that did not exist yet'],
   ['historyGap', 'counters'],
   ['busyFile', 'busy files'],

@@ -1,7 +1,9 @@
 // Reports what an undo has left as it was, and how to restore that anyway.
 import { formatPaths } from '../../../core/undo/index.ts';
 import { formatFileCount } from '../../../operations/files/listing.ts';
+import type { UndoExecution } from '../../../operations/undo/execution.ts';
 import type { FilePlan } from '../../../operations/undo/plan.ts';
+import { adviseOnMovedQueues } from '../../../operations/undo/queue-moves.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { UndoCommands } from './commands.ts';
@@ -9,17 +11,18 @@ import type { UndoCommands } from './commands.ts';
 const listPaths = (files: readonly { readonly path: string }[]): string[] =>
   files.map(({ path }) => path);
 
-/** The planned files that could not be written, or that expired before they returned. */
-export type UnwrittenPaths = Record<'conflicts' | 'expired', string[]>;
-
 /** Returns the exit status. */
 export function reportOutcome(
   { printNotice }: CommandContext,
   commands: UndoCommands,
   plan: FilePlan,
-  { conflicts = [], expired = [] }: Partial<UnwrittenPaths> = {},
+  execution: UndoExecution,
 ): number {
-  const changedCount = plan.changes.length - conflicts.length - expired.length;
+  const [conflicts, expired] = [
+    execution.listPaths('conflict', 'lastCopy'),
+    execution.listPaths('expired'),
+  ];
+  const changedCount = execution.appliedCount;
   const left = [...conflicts, ...expired, ...listLeftPaths(plan)];
   // An undo never covers locks, the keys of programs and the records of `doozer run` and of jobs, which change on every ordinary day.
   const exemptReasons = ['leased', 'program', 'expired', 'supervisor', 'job'] as const;
@@ -69,6 +72,7 @@ function listAdvice(
     records.length > 0 &&
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
     jobs.length > 0 && adviseOnJobs(commands, jobs),
+    ...adviseOnMovedQueues(plan, (words) => commands.formatOther(words)),
     conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
     changed.length > 0 &&
       `to undo the change to ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,
@@ -91,6 +95,7 @@ export function checkEmptyPlan(commands: UndoCommands, plan: FilePlan): void {
     fail('the history has dropped versions of these files');
   if (plan.listSkipped('oldNode').length + plan.listSkipped('unknownWriter').length > 0)
     fail('these files have or had a lease or TTL');
+  if (plan.listSkipped('movedQueue').length > 0) fail('these are the files of a moved queue');
   if (plan.unchangedCount > 0) return;
   if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
   if (plan.options.isOneChange && plan.skipped.length > 0) fail('all of its files were skipped');

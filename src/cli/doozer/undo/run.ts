@@ -1,15 +1,15 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
-import { formatChangeReference, isChangeId, must, undoActions } from '../../../base/index.ts';
+import { must } from '../../../base/index.ts';
 import { describeGaps } from '../../../core/undo/index.ts';
 import { formatFileCount } from '../../../operations/files/listing.ts';
 import { withLongestHistory } from '../../../operations/history/longest-history.ts';
+import { toUndoPurpose, UndoExecution } from '../../../operations/undo/execution.ts';
 import { FilePlan } from '../../../operations/undo/plan.ts';
 import { askYesOrNo } from '../../kit/ask.ts';
 import { CliError, status } from '../../kit/output/cli-error.ts';
-import { rethrowWithUnknownEffect } from '../../kit/output/errors.ts';
+import { withProgress } from '../../kit/output/progress.ts';
 import { beginChange } from '../begin-change.ts';
 import { checkWithPrograms } from '../files/check-programs.ts';
-import { runSteps } from '../files/run-steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
@@ -26,7 +26,6 @@ import {
   checkNoneBlockedByLease,
   oldNodeAdvice,
   reportOutcome,
-  type UnwrittenPaths,
 } from './remainder.ts';
 import { parseChange, parseUndoRequest, rejectChangeId, type UndoRequest } from './request.ts';
 import { parseSelection } from './selection.ts';
@@ -74,6 +73,7 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
     }
+    const execution = new UndoExecution(plan);
     if (plan.changes.length === 0) {
       checkEmptyPlan(commands, plan);
       if (plan.notDeletedCount > 0 && plan.unchangedCount === 0)
@@ -82,15 +82,15 @@ export async function runUndo(context: UndoContext, paths: readonly string[]): P
         );
       if (await confirmRewrites(context, plan)) {
         await beginUndo(context, request, revision, plan);
-        await applyRewrites(context, commands, plan);
+        await execute(context, commands, execution);
       }
-      return reportOutcome(context, commands, plan);
+      return reportOutcome(context, commands, plan, execution);
     }
     await confirm(context, plan);
     await beginUndo(context, request, revision, plan);
-    const unwritten = await applyPlan(context, commands, plan);
-    await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
-    const exitStatus = reportOutcome(context, commands, plan, unwritten);
+    await printReversal(context, commands, plan);
+    await execute(context, commands, execution);
+    const exitStatus = reportOutcome(context, commands, plan, execution);
     await verifyKubernetesObjects(context, plan, revision);
     checkNoneBlockedByLease(plan);
     return exitStatus;
@@ -153,61 +153,36 @@ export async function beginUndo(
   { connect, options, purpose }: UndoContext,
   { change }: UndoRequest,
   revision: number,
-  { forcedCount, undoneSenders }: FilePlan,
+  plan: FilePlan,
 ): Promise<void> {
   const client = await connect();
-  const [sender, other] = undoneSenders;
-  const only = other === undefined ? sender : undefined;
-  const action = options.last ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
-  const undoes =
-    only !== undefined && isChangeId(only)
-      ? only
-      : formatChangeReference(
-          change ?? {
-            kind: 'range',
-            first: revision + 1,
-            last: Math.max(revision + 1, await client.revision()),
-          },
-        );
-  beginChange(client, { ...purpose, action: undoActions[action], undoes });
+  const first = revision + 1;
+  const undone = change ?? { kind: 'range', first, last: Math.max(first, await client.revision()) };
+  beginChange(client, { ...purpose, ...toUndoPurpose(plan, undone, options.last) });
 }
 
-async function applyPlan(
-  context: CommandContext,
-  commands: UndoCommands,
-  plan: FilePlan,
-): Promise<UnwrittenPaths> {
-  const { isJson, printNotice, terminal } = context;
-  const client = await context.connect();
-  const id = must(client.admin.getChangeId(), 'a connected command has a change id');
-  const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
-  printNotice(`doozer: to undo this, run: ${commands.formatReversal(paths, id)}`);
-  const { conflicts, expired }: UnwrittenPaths = { conflicts: [], expired: [] };
-  await runSteps(context, plan.readSteps(), {
-    name: 'the undo',
-    resumeAdvice: `run: ${commands.formatRepeated()}`,
-    stepCount: plan.changes.length,
-    onConflict: (path, isDependent) => {
-      conflicts.push(path);
-      return terminal.write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson));
-    },
-    onExpired: (path) => {
-      expired.push(path);
-      return terminal.write(formatSkipped(path, 'expired', isJson));
-    },
-  });
-  return { conflicts, expired };
-}
-
-async function applyRewrites(
-  context: CommandContext,
+async function printReversal(
+  { connect, printNotice }: CommandContext,
   commands: UndoCommands,
   plan: FilePlan,
 ): Promise<void> {
-  const steps = plan.readSteps(plan.rewrites.map((file) => ({ file, dependsOn: undefined })));
-  await runSteps({ ...context, printNotice: () => undefined }, steps, {
-    name: 'the undo',
-    resumeAdvice: `run: ${commands.formatRepeated()}`,
-    onConflict: async () => undefined,
-  });
+  const id = must((await connect()).admin.getChangeId(), 'a connected command has a change id');
+  const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
+  printNotice(`doozer: to undo this, run: ${commands.formatReversal(paths, id)}`);
+}
+
+async function execute(
+  { connect, isJson, printNotice, terminal }: CommandContext,
+  commands: UndoCommands,
+  execution: UndoExecution,
+): Promise<void> {
+  const client = await connect();
+  await withProgress(terminal, (show) =>
+    execution.apply(client, {
+      resumeAdvice: `run: ${commands.formatRepeated()}`,
+      notify: (message) => printNotice(`doozer: ${message}`),
+      show,
+      onSkipped: (path, reason) => terminal.write(formatSkipped(path, reason, isJson)),
+    }),
+  );
 }

@@ -1,48 +1,10 @@
 // @slow
 // Runs the nginx recipe of the gateway's guide.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { trustedProxyTest } from '../../../../src/agent/gateway/proxy/trust.ts';
-import { findFreePort } from '../../../support/free-addresses.ts';
+import { readNginxRecipe, startNginx } from '../../../server/api/http/support/nginx.ts';
 import { hasPrograms } from '../../../support/programs.ts';
-import { eventually } from '../../../support/until.ts';
 import { instance, sendRequest, startProxy } from './support/proxied.ts';
-
-/** Starts nginx with the recipe in front of a gateway, and returns its port. */
-async function startNginx(gatewayPort: number): Promise<number> {
-  const guide = readFileSync(
-    new URL('../../../../docs/guides/gateway.md', import.meta.url),
-    'utf8',
-  );
-  const [, recipe = ''] = /```nginx\n(.*?)```/s.exec(guide) ?? [];
-  const directory = mkdtempSync(join(tmpdir(), 'doozer-nginx-'));
-  const port = await findFreePort();
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
-  writeFileSync(
-    join(directory, 'nginx.conf'),
-    `daemon off; master_process off; pid nginx.pid; events {}
-    http {
-      access_log off;
-      ${temporary.map((name) => `${name}_temp_path ${name};`).join(' ')}
-      server { listen 127.0.0.1:${port}; ${recipe.replace(':8080', `:${gatewayPort}`)} }
-    }`,
-  );
-  const nginx = spawn('nginx', ['-p', directory, '-c', 'nginx.conf', '-e', 'stderr'], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  const closed = once(nginx, 'close');
-  onTestFinished(async () => {
-    nginx.kill();
-    await closed;
-    rmSync(directory, { recursive: true });
-  });
-  await eventually(() => sendRequest(port, 'nowhere'));
-  return port;
-}
 
 it.runIf(hasPrograms('nginx'))("passes on none of a client's own forwarding headers", async () => {
   const { directory, port } = await startProxy({ isTrustedProxy: trustedProxyTest(['127.0.0.1']) });
@@ -54,7 +16,8 @@ it.runIf(hasPrograms('nginx'))("passes on none of a client's own forwarding head
     .map((name) => `x-forwarded-${name}`)
     .concat('x-real-ip', 'x_real_ip', 'forwarded');
   const headers = Object.fromEntries(names.map((name) => [name, 'from-the-client']));
-  const { body } = await sendRequest(await startNginx(port), 'shop.example', { headers });
+  const recipe = readNginxRecipe('guides/gateway.md').replace(':8080', `:${port}`);
+  const { body } = await sendRequest(await startNginx(recipe), 'shop.example', { headers });
   expect(body).not.toContain('from-the-client');
   expect(JSON.parse(body)).toMatchObject({
     'x-forwarded-for': '127.0.0.1, 127.0.0.1',

@@ -1,6 +1,6 @@
-// Every doubt for which a command refuses, and the option that lifts it. The options, their help and the
-// table in the manual come from here. An option lifts one doubt, except that `--force` lifts all that are
-// marked for it. `--yes` only answers a question that a terminal would ask.
+// Every doubt for which a command refuses or the web view asks, and the option that lifts it. The options,
+// their help and the table in the manual come from here. An option lifts one doubt, except that `--force`
+// lifts all that are marked for it. `--yes` only answers a question that a terminal would ask.
 
 export type Doubt = {
   /** Completes "proceed even if". */

@@ -1,8 +1,8 @@
 // Derives a command's options for insisting from the table of doubts, and reads them.
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { must } from '../../../base/index.ts';
-import { listCommandPath, listCommands } from '../arguments/command-line.ts';
-import { type Doubt, type DoubtName, doubts } from './table.ts';
+import { must } from '../../base/index.ts';
+import { type Doubt, type DoubtName, doubts } from '../../operations/doubts.ts';
+import { listCommandPath, listCommands } from './arguments/command-line.ts';
 
 /** A doubt of one command. */
 export type CommandDoubt = {
