@@ -9,7 +9,7 @@ import {
 } from '../../protocol/native/index.ts';
 import { hasRejection, type Surveyor, suggestFollowedPath } from './programs.ts';
 
-/** What is wrong with a document. */
+/** A fault of a document. */
 export type SettingIssue = {
   /** The name of the setting, such as `db.port` or `hosts[0]`. It is empty for the document as a whole. */
   readonly path: string;

@@ -1,4 +1,4 @@
-// What jobs and the clock of a test cluster know of each other. Another copy of the library may own that clock, so these
+// The interface between jobs and the clock of a test cluster. Another copy of the library may own that clock, so these
 // types may only grow.
 
 /** The state of a job that only time can give work. All times are those of the calendar. */

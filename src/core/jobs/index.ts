@@ -19,6 +19,7 @@ export {
   toDelayedPrefix,
   toGroupPrefix,
   toNameAfter,
+  toNewJobPrefix,
   toPromotedName,
   toSuspectName,
   toWorkerId,

@@ -98,6 +98,17 @@ export const toNameAfter = (group: string, position?: number): string =>
 export const toDelayedPrefix = ({ delayMs, dueMs, group }: Omit<DelayedName, 'number'>): string =>
   `${pad(Math.max(0, Math.ceil(dueMs)), 14)}~${delayMs}~${group}~`;
 
+/** The start of the path of a job that is added at the time `nowMs`. */
+export const toNewJobPrefix = (
+  queue: string,
+  group: string,
+  delayMs: number,
+  nowMs: number,
+): string =>
+  delayMs === 0
+    ? toQueuePath(queue, 'ready', toGroupPrefix(group))
+    : toQueuePath(queue, 'delayed', toDelayedPrefix({ group, delayMs, dueMs: nowMs + delayMs }));
+
 /** The name in `ready` of a delayed job, behind those that were added up to the revision `position`. */
 export const toPromotedName = ({ dueMs, group, number }: DelayedName, position: number): string =>
   `${group}~${pad(position, 16)}.${pad(dueMs, 14)}.${pad(number, 16)}`;

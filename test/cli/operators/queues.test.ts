@@ -1,4 +1,4 @@
-// What operators see of a queue, and do to its failed jobs.
+// Tests the operators' view of a queue, and the commands for its failed jobs.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { create, createJobSource } from '../../../src/client/index.ts';

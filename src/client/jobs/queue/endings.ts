@@ -18,7 +18,7 @@ import type { Work } from './site.ts';
 /** A file in `ready`. */
 export type ReadyJob = { readonly name: string; readonly file: FileContent };
 
-/** What a job's new body may gain: its error and its counts, only its counts, or nothing. A full quota decides. */
+/** The fields that a job's new body may gain: its error and its counts, only its counts, or nothing. A full quota decides. */
 export type Room = 'error' | 'counts' | 'none';
 
 export type Ending = (room: Room) => Operation[];
@@ -29,7 +29,7 @@ const bodyBytesMax = limits.queueJobBytesMax + 8192;
 export const toGroup = (name: string): string =>
   must(parseReadyName(name), 'a claim names only jobs').group;
 
-/** Returns `null` for a damaged job. Each call parses anew, because a function may change its data. */
+/** Returns `null` for a damaged job. Each call parses it again, because a function may change its data. */
 export const parseJob = ({ file }: ReadyJob): QueuedJob | null =>
   file.body.length > bodyBytesMax ? null : parseQueuedJob(file.text());
 

@@ -1,5 +1,5 @@
 import { limits } from '../../../base/index.ts';
-import { toDelayedPrefix, toGroupPrefix } from '../../../core/jobs/index.ts';
+import { toNewJobPrefix } from '../../../core/jobs/index.ts';
 import { toQueuePath } from '../../../core/paths/index.ts';
 import { type CallOptions, captureOptions, tooLargeError } from '../../common/index.ts';
 import { Batcher, create, type Operation, put, type Write, when } from '../../data/index.ts';
@@ -46,14 +46,7 @@ export class Producer {
     const group = options.group === undefined ? '' : toName(options.group, 'group');
     const id = options.jobId === undefined ? null : toName(options.jobId, 'jobId');
     const delayMs = parseDelay(options);
-    const prefix =
-      delayMs === 0
-        ? toQueuePath(path, 'ready', toGroupPrefix(group))
-        : toQueuePath(
-            path,
-            'delayed',
-            toDelayedPrefix({ group, delayMs, dueMs: deps.calendar.nowMs() + delayMs }),
-          );
+    const prefix = toNewJobPrefix(path, group, delayMs, deps.calendar.nowMs());
     const head = id === null ? '{"data":' : `{"jobId":"${id}","data":`;
     const job = create(prefix, `${head}${toJson(this.#action, data)}}`);
     const dataBytes = job.body.length - head.length - 1;

@@ -1,4 +1,4 @@
-// What the parts of a queue share.
+// The types and functions that the parts of a queue share.
 import { getErrorCode } from '../../../base/index.ts';
 import { type QueuePart, toQueuePath } from '../../../core/paths/index.ts';
 import type { CallOptions, ListOptions } from '../../common/index.ts';

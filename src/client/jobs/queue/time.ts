@@ -66,7 +66,7 @@ export class QueueTime {
     return { slowMs: Math.min(localMs, minMs), fastMs: Math.max(localMs, maxMs) };
   }
 
-  /** Returns true if the clocks have disagreed for long. Another worker should then dispatch, and this one start anew. */
+  /** Returns true if the clocks have disagreed for long. Another worker should then dispatch, and this one start again. */
   giveUpIfDoubted(): boolean {
     const { fastMs, slowMs } = this.read();
     if (this.#activity.steadyMs() - (this.#doubtedSinceMs ?? Number.POSITIVE_INFINITY) < doubtMsMax)

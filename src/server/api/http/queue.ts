@@ -5,7 +5,7 @@ import {
   parseLongDuration,
   truncateForMessage,
 } from '../../../base/index.ts';
-import { formatQueuedJob, toDelayedPrefix, toGroupPrefix } from '../../../core/jobs/index.ts';
+import { formatQueuedJob, toNewJobPrefix } from '../../../core/jobs/index.ts';
 import { escapeName, parsePath, pathSyntaxHint, toQueuePath } from '../../../core/paths/index.ts';
 import { readBody } from './body.ts';
 import type { Exchange } from './exchange.ts';
@@ -59,14 +59,7 @@ function planAdd(queue: string, fields: unknown): Transaction {
       'ERR_TOO_LARGE',
       `Cannot add the job: its data has ${dataBytes} bytes, and the limit is ${limits.queueJobBytesMax}; store it elsewhere, and add its key`,
     );
-  const prefix =
-    delayMs === 0
-      ? toQueuePath(queue, 'ready', toGroupPrefix(group))
-      : toQueuePath(
-          queue,
-          'delayed',
-          toDelayedPrefix({ dueMs: Date.now() + delayMs, delayMs, group }),
-        );
+  const prefix = toNewJobPrefix(queue, group, delayMs, Date.now());
   const idPaths = jobId === undefined ? [] : [toQueuePath(queue, 'ids', jobId)];
   return {
     compares: idPaths.map((path) => ({ kind: 'exists', path, exists: false })),

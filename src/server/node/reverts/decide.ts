@@ -28,9 +28,9 @@ export type Handshake = {
 /** Time has passed for a node that is new, or waits for the confirmation of its start. */
 export type Tick = {
   readonly kind: 'tick';
-  /** What is known of another process with this node's id. */
+  /** The facts about another process with this node's id. */
   readonly duplicate: 'certain' | 'suspected' | null;
-  /** Who has confirmed the start. With `noPeer`, this node is a quorum by itself. */
+  /** The peers that have confirmed the start. With `noPeer`, this node is a quorum by itself. */
   readonly confirmers: 'noQuorum' | 'noPeer' | 'somePeers' | 'allPeers';
   /** For how long the others have been awaited since there was a quorum. */
   readonly waited: 'briefly' | 'forLinkedPeers' | 'forAnyPeer';

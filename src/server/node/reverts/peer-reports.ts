@@ -16,7 +16,7 @@ export const isLater = (a: Position, b: Position): boolean => comparePositions(a
 const isIntact = (report: StartsReport | undefined): boolean =>
   report !== undefined && !report.isReverted && !report.isInDoubt;
 
-/** What the peers have said in their handshakes, and the facts for `decide` that follow from it. */
+/** The reports from the handshakes of the peers, and the facts for `decide` that follow from it. */
 export class PeerReports {
   /** The latest report of each peer. */
   readonly byPeer = new Map<NodeId, StartsReport>();

@@ -3,7 +3,7 @@ import type { NodeId, Term } from '../../../base/index.ts';
 import type { KnownStarts, RevertRecord } from '../../../protocol/index.ts';
 
 /**
- * What a node knows about its own data directory. It only ever moves down this list (N5).
+ * The state of a node's own data directory. It only ever moves down this list (N5).
  *
  * - `waiting`: it has restarted, and takes no part in Raft until its peers have confirmed its start.
  * - `active`: it takes part.
