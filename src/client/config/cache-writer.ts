@@ -9,7 +9,7 @@ type WriterDeps = {
   readonly write: () => Promise<void>;
 };
 
-/** Runs one write at a time, and spaces them out, because each has all files. */
+/** Runs one write at a time, and spaces them out, because each compares all files and waits for the disk. */
 export class CacheWriter {
   readonly #deps: WriterDeps;
   #ready = Promise.resolve();

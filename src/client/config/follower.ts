@@ -72,6 +72,7 @@ async function createContext<Value>(
       ? new ConfigCache({
           disk: privateFiles,
           file: cacheFile,
+          prng,
           path: toFullPath(deps, path),
           ownPath: toFixedPart(path),
           getClusterId: () => connections.clusterId,
