@@ -28,6 +28,8 @@ export type ShareWorker = Division & {
   readonly isLeaving: boolean;
   /** The shards that keep failing on this worker. A worker that omits it runs only its planned shards. */
   readonly refused?: readonly number[];
+  /** It reads the additions to the plan. A worker of 0.11.0 does not. */
+  readonly readsAdditions?: boolean;
 };
 
 /** The division for which the checkpoints were written. */
@@ -66,11 +68,17 @@ export function toDivision({ count, each }: Record<string, unknown>): Division |
  */
 export function parseShareWorker(body: string): ShareWorker | null {
   const record = parseRecord(body) ?? {};
-  const { isBarrier, isLeaving, name, refused, restartMs } = record;
+  const { isBarrier, isLeaving, name, readsAdditions, refused, restartMs } = record;
   const division = toDivision(record);
   if (typeof name !== 'string' || division === null || typeof restartMs !== 'number' || isBarrier)
     return null;
-  const worker = { ...division, name, restartMs, isLeaving: isLeaving === true };
+  const worker = {
+    ...division,
+    name,
+    restartMs,
+    isLeaving: isLeaving === true,
+    ...(readsAdditions === true && { readsAdditions }),
+  };
   return Array.isArray(refused) ? { ...worker, refused } : worker;
 }
 

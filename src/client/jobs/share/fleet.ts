@@ -5,11 +5,12 @@ import { parseRecord } from '../../../base/index.ts';
 import type { ShareWorker } from '../../../core/locks/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import { warn } from '../../common/index.ts';
-import { put, when } from '../../data/index.ts';
+import { put } from '../../data/index.ts';
 import { toSetback } from '../runner.ts';
 import type { Membership } from './membership.ts';
-import { toPlanPath, toWorkersDirectory } from './paths.ts';
-import { assignShards, findOwnShards, formatPlan, type Plan, parsePlan } from './plan.ts';
+import { toWorkersDirectory } from './paths.ts';
+import { assignShards, findOwnShards } from './plan.ts';
+import { StoredPlan } from './stored-plan.ts';
 import type { Job } from './types.ts';
 
 /** Lets workers that start or stop together share one change of the plan. */
@@ -33,7 +34,7 @@ export class Fleet {
   /** The oldest entry with each name, unless it is leaving, in the order of arrival. */
   readonly #presentByName = new Map<string, ShareWorker & { readonly path: string }>();
   #absenceByName = new Map<string, Absence>();
-  #stored = { plan: [] as Plan, text: '', revision: 0 };
+  readonly #stored: StoredPlan;
   /** Applies to the first view only. What cut this worker off may have cut off the others too. */
   #graceMs: number;
   #failures = 0;
@@ -43,6 +44,7 @@ export class Fleet {
     this.#job = job;
     this.#member = member;
     this.#ownPath = ownPath;
+    this.#stored = new StoredPlan(job, member.view);
     this.#awayPath = `${toWorkersDirectory(job)}/away`;
     this.#graceMs = isRejoining ? job.options.lengthMs : 0;
   }
@@ -65,11 +67,7 @@ export class Fleet {
   update(): void {
     const { calendar, clock, worker: own } = this.#job;
     const { view } = this.#member;
-    const file = view.get(toPlanPath(this.#job));
-    if ((file?.revision ?? 0) !== this.#stored.revision) {
-      const text = file?.text() ?? '';
-      this.#stored = { plan: parsePlan(own, text), text, revision: file?.revision ?? 0 };
-    }
+    this.#stored.update();
     this.#presentByName.clear();
     for (const [path, one] of view.workers)
       if (one.count === own.count && one.each === own.each && !one.isLeaving)
@@ -122,9 +120,9 @@ export class Fleet {
   }
 
   async #writePlan(nowMs: number, signal: AbortSignal): Promise<void> {
-    const { client, each, worker } = this.#job;
+    const { client, each } = this.#job;
     const { shards, view } = this.#member;
-    const { plan, revision, text } = this.#stored;
+    const { compares, plan } = this.#stored;
     const away = plan.filter(
       ({ name }) => (this.#absenceByName.get(name)?.deadlineMs ?? 0) > nowMs,
     );
@@ -137,8 +135,11 @@ export class Fleet {
       each === null ||
       workers.length !== plan.length ||
       workers.some(({ name }, i) => name !== plan[i]?.name);
-    const next = formatPlan(worker, assignShards(shards.ids, plan, workers, mayMove));
-    const ifTrue = next === text ? [] : [put(toPlanPath(this.#job), next)];
+    const mayAdd =
+      !mayMove &&
+      workers.every(({ restartMs }, i) => restartMs === plan[i]?.restartMs) &&
+      this.#presentByName.values().every(({ readsAdditions }) => readsAdditions);
+    const ifTrue = this.#stored.toWrites(assignShards(shards.ids, plan, workers, mayMove), mayAdd);
     const awaited = away.filter(({ restartMs }) => restartMs > 0).map(({ name }) => name);
     const recorded = parseRecord(view.get(this.#awayPath)?.text() ?? '') ?? {};
     if (new Set(awaited).symmetricDifference(new Set(Object.keys(recorded))).size > 0) {
@@ -146,9 +147,8 @@ export class Fleet {
       ifTrue.push(put(this.#awayPath, JSON.stringify(Object.fromEntries(times))));
     }
     if (ifTrue.length === 0) return;
-    // After a conflict, the change that caused it wakes this loop.
-    const compares = [when.changed(toPlanPath(this.#job), '=', revision)];
     try {
+      // After a conflict, the change that caused it wakes this loop.
       await client.transact({ compares, ifTrue }, { signal });
       this.#failures = 0;
     } catch (error) {

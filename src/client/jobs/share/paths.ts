@@ -15,6 +15,10 @@ export const toWorkersDirectory = (job: Job): string => toSharePath(job, workers
 
 export const toPlanPath = (job: Job): string => `${toWorkersDirectory(job)}/plan`;
 
+/** The name must not end with a digit, like a worker's entry. */
+export const toAdditionPath = (job: Job, index: number): string =>
+  `${toPlanPath(job)}-${index}.added`;
+
 export const toQueueDirectory = (job: Job, shardName: string): string =>
   toSharePath(job, job.each === null ? shardName : namedQueuePrefix + shardName);
 

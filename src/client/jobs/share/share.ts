@@ -37,6 +37,7 @@ export async function share(
     restartMs: options.restartMs ?? 0,
     isLeaving: false,
     refused: [],
+    readsAdditions: true,
   };
   const job = { ...deps, each, options, path, runner, task, worker };
 

@@ -1,5 +1,5 @@
 // A shard for each file.
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { isExpiry, limits } from '../../../../src/base/index.ts';
 import {
   advance,
@@ -133,4 +133,62 @@ it('keeps the running shards beyond the limit, and reports the rest @slow', asyn
   remove(['t7']);
   await advance(300);
   expect([runs.length, layout(['t7', 'A'])]).toEqual([4097, '-a']);
+});
+
+describe('a plan with many shards', () => {
+  const names = Array.from({ length: 128 }, (_, i) => `t${i}`);
+  const listPlanWrites = () =>
+    world
+      .of('transact')
+      .flatMap(({ ifTrue }) => ifTrue.filter(({ path }) => path?.includes('/workers/plan')))
+      .map(({ path }) => path.slice('/job/.share/workers/'.length));
+
+  async function createInTurn(added) {
+    for (const name of added) {
+      create([name]);
+      await advance(200);
+    }
+  }
+
+  it('is rewritten only after several additions, and no shard moves', async () => {
+    await startTwo(names);
+    const [runCount, writeCount] = [runs.length, listPlanWrites().length];
+    remove(['t0']);
+    await createInTurn('pqrstu');
+    expect([layout('pqrstu'), runs.length - runCount]).toEqual(['aababa', 6]);
+    expect(listPlanWrites().slice(writeCount)).toEqual([
+      ...[0, 1, 2, 3].map((i) => `plan-${i}.added`),
+      ...['plan', 'plan-0.added', 'plan-1.added'],
+    ]);
+  });
+
+  it('keeps its additions when all workers restart', async () => {
+    const start = (name) => startWorker(name, { count, name, restartMs: 60_000 });
+    create(names);
+    const workers = [start('a'), start('b')];
+    await advance(600);
+    remove(names.filter((name) => layout([name]) === 'b').slice(0, 2));
+    await createInTurn('pq');
+    for (const { stop } of workers) stop();
+    await advance(300);
+    for (const name of 'ab') start(name);
+    await advance(600);
+    expect([layout('pq'), listPlanWrites().at(-1)]).toEqual(['bb', 'plan-1.added']);
+  });
+
+  it('is stored whole while a worker does not read additions', async () => {
+    await startTwo(names);
+    await createInTurn('p');
+    const { readsAdditions: _, ...old } = JSON.parse(
+      world.cluster.textAt(world.cluster.paths('/job/.share/workers')[0]),
+    );
+    const client = world.client({}, 99);
+    const lease = await client.grant(60_000);
+    const body = JSON.stringify({ ...old, name: 'old' });
+    await client.createNumbered('/job/.share/workers/', body, { lease });
+    await advance(300);
+    await createInTurn('q');
+    const { workers } = JSON.parse(world.cluster.textAt('/job/.share/workers/plan'));
+    expect(workers.flatMap(({ shards }) => shards)).toHaveLength(names.length + 2);
+  });
 });
