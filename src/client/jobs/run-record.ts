@@ -1,5 +1,6 @@
-import { getErrorCode } from '../../base/index.ts';
+import { ClusterError, getErrorCode } from '../../base/index.ts';
 import { formatJobRecord, type RunResult, stoppedRunError } from '../../core/locks/index.ts';
+import { del, type FileContent, get, put } from '../data/index.ts';
 import { childPath, type Holder, mayBeReissued, QueueEntry } from '../locks/index.ts';
 import { Attempt, type Outcome } from './attempt.ts';
 import { describeFailure } from './describe-failure.ts';
@@ -11,6 +12,8 @@ export type RecordedRun = {
   readonly started: object;
   readonly toEnded: (result: RunResult) => object;
   readonly work: (run: Run, attempt: Attempt) => unknown;
+  /** The write that records the run as done also releases the lock, whose lease must be shared. */
+  readonly releasesLock?: boolean;
 };
 
 /** The file in which `once` or `schedule` records its runs. Only the holder of the job's lock writes it. */
@@ -26,6 +29,11 @@ export class RunRecord {
     this.path = childPath(runner.path, fileName);
     this.shownPath = runner.deps.client.toAbsolute(this.path);
     this.#runner = runner;
+  }
+
+  /** If true, the next holder in this process must call `read`. */
+  get hasUnrecordedRun(): boolean {
+    return this.#unrecorded !== null;
   }
 
   /** Runs the job, with `turn` as its main loop. */
@@ -72,8 +80,25 @@ export class RunRecord {
     await this.#runner.deps.client.set(this.path, text, { guard: entry.guard });
   }
 
+  async #writeAndRelease({ entry }: Holder, text: string): Promise<void> {
+    if (mayBeReissued(entry.lease)) throw entry.lease.lost.reason;
+    const decision = await this.#runner.deps.client.transact({
+      compares: [entry.guard],
+      ifTrue: [put(this.path, text), del(entry.path)],
+      ifFalse: [get(this.path)],
+    });
+    // An earlier try with an unknown outcome may have succeeded.
+    if (!decision.succeeded && (decision.results[0] as FileContent | null)?.text() !== text)
+      throw new ClusterError(
+        'ERR_LOCK_LOST',
+        `Cannot write ${this.shownPath}: the lock "${entry.path}" is no longer held`,
+      );
+    QueueEntry.markDeleted(entry);
+  }
+
   /** Makes one attempt, and records its start and its end. It is `done` only once that is stored. */
-  async attempt(holder: Holder, { started, toEnded, work }: RecordedRun): Promise<Outcome> {
+  async attempt(holder: Holder, run: RecordedRun): Promise<Outcome> {
+    const { releasesLock = false, started, toEnded, work } = run;
     const runner = this.#runner;
     const startedText = formatJobRecord(started);
     await this.write(holder, startedText);
@@ -81,12 +106,12 @@ export class RunRecord {
     // The measurement must start first, because the function may block at once.
     const [, outcome] = await Promise.all([
       runner.watchForStall(attempt.signal, () => QueueEntry.wasLost(holder.entry), true),
-      attempt.call((run) => work(run, attempt)),
+      attempt.call((given) => work(given, attempt)),
     ]);
     const text = formatJobRecord(toEnded(this.#toResult(outcome)));
     if (outcome.kind === 'done') {
       this.#unrecorded = { started: startedText, done: text };
-      await this.#recordAsDone(holder, text);
+      await this.#recordAsDone(holder, text, releasesLock);
     } else if (QueueEntry.isHeld(holder.entry) && !('error' in outcome && outcome.isOutage)) {
       // Without this write, the run counts as interrupted, which repeats it too.
       await this.write(holder, text).catch(() => undefined);
@@ -98,11 +123,11 @@ export class RunRecord {
    * Tries until the cluster refuses the guard, or the job stops. A lock that this process has given up during an
    * outage often outlasts it in the cluster, and then no other process repeats the run.
    */
-  async #recordAsDone(holder: Holder, text: string): Promise<void> {
+  async #recordAsDone(holder: Holder, text: string, releasesLock = false): Promise<void> {
     const runner = this.#runner;
     for (let failures = 0; ; failures++) {
       try {
-        await this.write(holder, text);
+        await (releasesLock ? this.#writeAndRelease(holder, text) : this.write(holder, text));
         this.#unrecorded = null;
         return;
       } catch (error) {

@@ -28,11 +28,19 @@ export {
 } from './lock.ts';
 export {
   defaultLengthMs,
+  isDeletion,
   type Lock,
   type PlaceOptions,
   type QueueClient,
   QueueEntry,
+  waitForEvent,
 } from './queue.ts';
-export { childPath, readFirstPage } from './queue-search.ts';
+export {
+  childPath,
+  hasOwner,
+  isQueueEntry,
+  type QueueFile,
+  readFirstPage,
+} from './queue-search.ts';
 export { withQueueTimeout } from './queue-timeout.ts';
 export { resumeLock } from './resume.ts';

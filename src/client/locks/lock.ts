@@ -21,6 +21,7 @@ import {
   type QueueFile,
   readQueueHead,
 } from './queue-search.ts';
+import type { QueueBounds } from './queue-timeout.ts';
 
 /** The options of `Namespace.lock` and `Namespace.tryLock`. */
 export type LockOptions = PlaceOptions & {
@@ -40,7 +41,7 @@ export type LockOptions = PlaceOptions & {
 export async function acquireLock(
   client: QueueClient,
   directory: string,
-  options: LockOptions,
+  options: LockOptions & Pick<QueueBounds, 'onBlocked'>,
 ): Promise<QueueEntry> {
   const entry = await joinQueue(client, directory, options);
   await releaseOnError(entry, entry.waitUntilFirst(options.signal));

@@ -296,6 +296,13 @@ export class QueueEntry implements Lock {
     entry.#abortLost(text);
   }
 
+  /** Releases an entry on a given lease without a request, because its holder has deleted the file. */
+  static markDeleted(entry: QueueEntry): void {
+    entry.#markReleased();
+    entry.#stopWatching();
+    entry.#releasePromise = Promise.resolve();
+  }
+
   /** Returns true if the lock was lost with its lease, as in an outage, and not by a deletion of its file. */
   static hasLostLease(entry: QueueEntry): boolean {
     return entry.#hasLostLease;
@@ -366,10 +373,20 @@ export class QueueEntry implements Lock {
     return this.release().catch(() => undefined);
   }
 
-  async #release(): Promise<void> {
+  #markReleased(): void {
     this.#isReleased = true;
     HeldLease.removeLossListener(this.lease, this.#onLeaseLost);
     forgetEntry(this.lease, this.path);
+  }
+
+  #stopWatching(): void {
+    this.#watchStartTimer?.cancel();
+    // Without a reason, because creating one costs a stack trace.
+    this.#ownFileWatchController.abort(null);
+  }
+
+  async #release(): Promise<void> {
+    this.#markReleased();
     if (mayBeReissued(this.lease)) return this.#ownFileWatchController.abort();
     // A watch continues until the file is gone, in case a concurrent write moves it off the lease.
     if (this.#endsWithLease) {
@@ -396,8 +413,7 @@ export class QueueEntry implements Lock {
   }
 
   #deleteFile(): Promise<void> {
-    this.#watchStartTimer?.cancel();
-    this.#ownFileWatchController.abort();
+    this.#stopWatching();
     return this.#client.cleanups.runWithBackgroundRetries(this.path, () =>
       this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
     );
@@ -520,8 +536,7 @@ export class QueueEntry implements Lock {
     // A program may also end a lock on purpose, through its lease or its file.
     if (this.#ownsLease && HeldLease.hasExpired(this.lease)) this.#interruptCallers();
     this.#abortLost(`The lock or leadership "${this.path}" is lost: ${reason}`, cause);
-    this.#watchStartTimer?.cancel();
-    this.#ownFileWatchController.abort();
+    this.#stopWatching();
     this.#endsWithLease = false;
     // Release the lease, or it would keep its other files alive; if the release fails, the lease
     // expires. Keep the lease if the lock's file may still exist, because the file blocks the next

@@ -1,5 +1,7 @@
 // Puts each fault to each kind of job. docs/reference/jobs.md gives the reason for each difference between the columns.
 import { describe, expect, it } from 'vitest';
+import { createPrng } from '../../../src/base/index.ts';
+import { toStandByMs } from '../../../src/client/jobs/schedule/order.ts';
 import { collectWarnings } from '../warnings.ts';
 import { outcomeOf, World } from '../world.ts';
 
@@ -64,7 +66,7 @@ const table = [
   ['a lost lease', 'between', 'runs 1/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1'],
   ['a stall',      'start',   'runs 1/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1'],
   ['a stall',      'during',  'runs 2/1 stall',  'resolves 2/1 stall', 'runs 3/2 stall', 'runs 2/1 stall'],
-  ['a stall',      'between', 'runs 1/1',        'resolves 1/1',       'runs 1/1',       'runs 1/1 stall'],
+  ['a stall',      'between', 'runs 1/1',        'resolves 1/1',       'runs 2/2',       'runs 1/1 stall'],
   ['a hang',       'start',   'runs 1/0',        'runs 1/0',           'runs 1/0 hang',  'runs 1/0'],
   ['a hang',       'during',  'runs 1/0',        'runs 1/0',           'runs 1/0 hang',  'runs 1/0'],
   ['a hang',       'between', 'runs 0/0',        'runs 0/0',           'runs 0/0',       'runs 0/0'],
@@ -112,6 +114,9 @@ function createProcess(world, name, seed, options) {
   return Object.assign(process, { start });
 }
 
+const isOldestFirst = (dueMs) =>
+  toStandByMs({ index: 0, count: 2 }, { path: '/job', dueMs, nextMs: null }, createPrng(1)) === 0;
+
 async function observe(name, { begin, end, needsLease }, phase) {
   const [world, warnings] = [new World(), collectWarnings()];
   const [node] = world.nodes;
@@ -122,6 +127,7 @@ async function observe(name, { begin, end, needsLease }, phase) {
   const rival = createProcess(world, name, 2, { onRetry: () => {} });
   const scene = { world, node, own, victim: phase === 'between' ? rival : own };
   if (phase === 'between') {
+    while (!isOldestFirst(world.originMs + 2000)) world.originMs += 60_000;
     rival.start();
     await advanceTo(500);
   }

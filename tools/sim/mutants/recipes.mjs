@@ -129,8 +129,16 @@ export const recipes = [
     id: 'schedule-trusts-own-clock',
     bug: "a schedule does not check a due time against the node's clock",
     wanted: { shards: true },
-    file: 'src/client/jobs/schedule/schedule.ts',
+    file: 'src/client/jobs/schedule/turn.ts',
     edits: [['Math.min(localMs, nodeMs + nodeSlackMs)', 'localMs']],
+  },
+  {
+    id: 'schedule-ignores-holder',
+    bug: 'a run on the shared lease starts although another entry is ahead of its own',
+    wanted: { shards: true },
+    file: 'src/client/jobs/schedule/schedule.ts',
+    edits: [['seen.head?.created !== entry.token ||', 'seen.head === null ||']],
+    test: 'test/client/jobs/schedule/schedule.test.ts',
   },
   {
     id: 'job-records-stopped-run',

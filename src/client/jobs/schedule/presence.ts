@@ -1,6 +1,8 @@
-// Announces that this process runs a schedule, and follows the requests for a manual run. The schedule works without it.
+// Announces that this process runs a schedule, and follows the other processes and the requests for a manual run.
+// The schedule works without it.
 import { getErrorCode, limits } from '../../../base/index.ts';
 import {
+  isConnectedProcess,
   parseTrigger,
   processesDirectoryName,
   processSuffix,
@@ -12,6 +14,7 @@ import { del, type KnownFile, put, streamChanges, when } from '../../data/index.
 import { childPath } from '../../locks/index.ts';
 import { isOutage, isShortage, isTemporary, retryDelayMs } from '../../transport/index.ts';
 import type { Runner } from '../runner.ts';
+import { hashText, type Position } from './order.ts';
 import type { LeaseGroup } from './process-leases.ts';
 
 /** How long a stopping job waits for the cluster to confirm that it has left. */
@@ -35,9 +38,16 @@ export class Presence {
   #requested = new AbortController();
   /** Names the files of this process. `null` until it has leases. */
   #processId: string | null = null;
+  #leaseId = 0;
+  /** Ends the id of each process that has the same times. */
+  readonly #timesTag: string;
+  /** The files of those processes, including this one. */
+  readonly #peerPaths = new Set<string>();
+  #peersChanged: AbortController | null = null;
 
   /** Starts to announce the process. The caller must call `leave`. */
-  constructor(runner: Runner) {
+  constructor(runner: Runner, times: string) {
+    this.#timesTag = `-${hashText(times).toString(36)}`;
     this.#runner = runner;
     this.#directory = childPath(runner.path, processesDirectoryName);
     const { processLeases } = runner.deps;
@@ -51,6 +61,28 @@ export class Presence {
   /** Aborted while a manual run is requested. */
   get requested(): AbortSignal {
     return this.#requested.signal;
+  }
+
+  /** A process that is not announced counts as the only one. */
+  get position(): Position {
+    const [own] = this.#toPaths(this.#processId ?? '');
+    if (!this.#peerPaths.has(own)) return { index: 0, count: 1 };
+    const index = this.#peerPaths.values().reduce((sum, path) => sum + Number(path < own), 0);
+    return { index, count: this.#peerPaths.size };
+  }
+
+  /** Aborted when a process with the same times next comes, goes or calls `alertPeers`. */
+  get peersChanged(): AbortSignal {
+    this.#peersChanged ??= new AbortController();
+    return this.#peersChanged.signal;
+  }
+
+  /** Rewrites this process's file. If that fails, the others look at the schedule a few seconds later. */
+  alertPeers(): void {
+    const { client, processName } = this.#runner.deps;
+    const [own] = this.#toPaths(this.#processId ?? '');
+    const ifTrue = [put(own, processName, { lease: this.#leaseId })];
+    client.transact({ compares: [when.exists(own)], ifTrue }).catch(() => undefined);
   }
 
   /** It may be outdated, so a write to it needs its revision. */
@@ -123,8 +155,9 @@ export class Presence {
     const { connected: lease, recentId } = await this.#leases.acquire();
     if (this.#left.signal.aborted) return;
     // Two calls of one client for the same job must not share their files.
-    const processId = `${lease.id}-${this.#serial}`;
+    const processId = `${lease.id}-${this.#serial}${this.#timesTag}`;
     this.#processId = processId;
+    this.#leaseId = lease.id;
     const [connected, recent] = this.#toPaths(processId);
     await client.transact({
       ifTrue: [
@@ -148,9 +181,11 @@ export class Presence {
             if (change.kind === 'all') {
               if (!change.files.some(({ path }) => path === connected)) return;
               this.#requestByPath.clear();
-              for (const file of change.files) this.#addIfTrigger(file);
-            } else if (change.kind === 'set') this.#addIfTrigger(change);
+              this.#peerPaths.clear();
+              for (const file of change.files) this.#add(file);
+            } else if (change.kind === 'set') this.#add(change);
             else if (change.path === connected) return;
+            else if (this.#peerPaths.delete(change.path)) this.#onPeersChanged();
             else this.#requestByPath.delete(change.path);
           }
           this.#updateRequested();
@@ -159,12 +194,22 @@ export class Presence {
         await pause(clock, pollMs, signal);
       }
     } finally {
+      this.#peerPaths.clear();
       ended.abort(null);
     }
   }
 
-  #addIfTrigger(file: KnownFile): void {
+  #onPeersChanged(): void {
+    this.#peersChanged?.abort(null);
+    this.#peersChanged = null;
+  }
+
+  #add(file: KnownFile): void {
     const { lease = 0, path, revision } = file;
+    if (isConnectedProcess(file) && path.endsWith(this.#timesTag + processSuffix)) {
+      this.#peerPaths.add(path);
+      this.#onPeersChanged();
+    }
     if (!path.endsWith(triggerSuffix)) return;
     // A copy has no lease, and no caller waits for it.
     const isRequested = lease !== 0 && parseTrigger(file.text())?.phase === 'requested';

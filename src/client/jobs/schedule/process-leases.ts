@@ -4,7 +4,8 @@ import { limits } from '../../../base/index.ts';
 import { onAbort, pause } from '../../../io/async/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import type { Lease } from '../../data/index.ts';
-import { type ClientLeases, defaultLengthMs } from '../../locks/index.ts';
+import { type ClientLeases, defaultLengthMs, JoinLimiter } from '../../locks/index.ts';
+import { LockLeases } from './lock-leases.ts';
 
 const recentRenewalMs = 15_000;
 /** Leaves room for the files of stopped schedules that are still being deleted. */
@@ -18,6 +19,8 @@ type ProcessLeasePair = {
 };
 
 export class ProcessLeases {
+  readonly lockLeases: LockLeases;
+  readonly #turnLimiter = new JoinLimiter();
   readonly #leases: ClientLeases;
   readonly #clock: Clock;
   readonly #groups: LeaseGroup[] = [];
@@ -26,6 +29,19 @@ export class ProcessLeases {
   constructor(leases: ClientLeases, clock: Clock) {
     this.#leases = leases;
     this.#clock = clock;
+    this.lockLeases = new LockLeases(leases);
+  }
+
+  /**
+   * Resolves when a schedule may send the requests that precede a run, with the function that admits the next one.
+   * Otherwise an overloaded client would spend its timeouts and leases on turns that never start.
+   *
+   * @throws ERR_CANCELLED.
+   */
+  admitTurn(signal: AbortSignal): Promise<() => void> {
+    return new Promise((admit, reject) => {
+      this.#turnLimiter.run('', signal, () => new Promise<void>(admit)).catch(reject);
+    });
   }
 
   get scheduleCount(): number {

@@ -200,8 +200,9 @@ describe('a run that hangs', () => {
 
 it('keeps a longer lease only for as long as its runs stall', async () => {
   const lengths = [];
-  const task = () => {
-    lengths.push(world.of('enqueue').at(-1).lengthMs);
+  const task = async ({ guard }, client) => {
+    const { lease } = await client.get(guard.path);
+    lengths.push((await client.lease(lease)).lengthMs);
     if (runs.length <= 2) world.clock.jump(3000);
   };
   start('a', { task, cron: '10 * * * * *', lengthMs: 2000 });
@@ -352,4 +353,123 @@ it.each([
     expect.stringContaining(message),
     [],
   ]);
+});
+
+describe('several processes', () => {
+  const countWrites = () =>
+    ['create', 'enqueue', 'grant', 'revoke', 'set', 'transact', 'delete'].reduce(
+      (sum, kind) => sum + world.of(kind).length,
+      0,
+    );
+  const listEntries = () => world.cluster.paths('/job').filter((path) => /\d{16}$/.test(path));
+
+  it.each([0, 8000])('write three times for a run of %i ms, and take turns', async (ms) => {
+    for (const label of 'abc') start(label, { task: () => sleep(ms) });
+    while (new Set(runs.map(([label]) => label)).size < 3)
+      await advanceTo(world.clock.now() / 1000 + 10, 1000);
+    await advanceTo(Math.floor(world.clock.now() / 10_000) * 10 + 9);
+    const [writeCount, runCount] = [countWrites(), runs.length];
+    await advanceTo(world.clock.now() / 1000 + 30, 1000);
+    expect([runs.length - runCount, countWrites() - writeCount, warnings]).toEqual([3, 9, []]);
+  });
+
+  it('run each time within 6 s if the first one does not', async () => {
+    start('a', { cron: '*/20 * * * * *' });
+    start('b', { cron: '*/20 * * * * *', aheadMs: -dayMs });
+    for (let due = 20; due <= 100; due += 20) {
+      await advanceTo(due + 6);
+      expect(runs.at(-1)).toBe(`a${due}`);
+    }
+  });
+
+  it('repeat no time if the record is deleted while one stands by', async () => {
+    for (const label of 'ab') start(label);
+    await advanceTo(11);
+    world.cluster.delete('/job/.schedule');
+    await advanceTo(28);
+    expect(dues()).toEqual([10, 20]);
+  });
+
+  it('take over a long run as soon as its lock is gone', async () => {
+    const task = () => (runs.length === 1 ? new Promise(() => {}) : undefined);
+    for (const label of 'ab') start(label, { cron: '10 * * * * *', task });
+    await advanceTo(20);
+    const [entry, ...waiters] = listEntries();
+    world.cluster.delete(entry);
+    await advanceTo(22);
+    expect([dues(), waiters]).toEqual([[10, 10], []]);
+  });
+
+  it('give way to one that takes the lock at the same moment', async () => {
+    start('a');
+    await advanceTo(9);
+    let rival = null;
+    const lease = await world.client({}, ++seed).grant(60_000);
+    world.nodes[0].fate = ({ kind }) => {
+      const entry = `/job/${String(world.cluster.revision).padStart(16, '0')}`;
+      if (kind === 'create' && rival === null) {
+        rival = entry;
+        world.cluster.do({
+          kind: 'set',
+          path: entry,
+          body: new Uint8Array(),
+          guard: -1,
+          lease: lease.id,
+        });
+      }
+      return 'answer';
+    };
+    await advanceTo(12);
+    expect([runs, listEntries()]).toEqual([[], [rival]]);
+    await lease.release();
+    await advanceTo(13);
+    expect(dues()).toEqual([10]);
+  });
+
+  it('leave no lock behind that they may not delete', async () => {
+    const task = () => {
+      world.nodes[0].refuse = ({ kind }) => (kind === 'transact' ? 'ERR_ACCESS_DENIED' : null);
+    };
+    const { client, result } = start('a', { task });
+    void client.schedule('/other', '@yearly', () => {});
+    await advanceTo(12);
+    expect([result.of().code, listEntries()]).toEqual(['ERR_ACCESS_DENIED', []]);
+  });
+
+  it('run a time on a new lease if the shared one was revoked', async () => {
+    start('a');
+    await advanceTo(19.5);
+    world.cluster.revokeAllLeases();
+    await advanceTo(32);
+    expect([dues(), warnings]).toEqual([[10, 20, 30], []]);
+  });
+});
+
+it('runs on the reserve of locks while no other lease is granted', async () => {
+  start('a');
+  await advanceTo(1);
+  world.nodes[0].refuse = ({ kind }) => (kind === 'grant' ? 'ERR_QUOTA_EXCEEDED' : null);
+  await advanceTo(21);
+  expect([dues(), warnings]).toEqual([[10, 20], []]);
+});
+
+it('records a run once if the response to its release is lost', async () => {
+  start('a', { task: () => world.fates('transact', 'cutAfter') });
+  await advanceTo(25);
+  expect([dues(), warnings]).toEqual([[10, 20], []]);
+});
+
+it('starts a backlog of schedules in turn, and waits for no function', async () => {
+  const client = world.client();
+  let runningCount = 0;
+  const task = () => new Promise(() => runningCount++);
+  for (let i = 0; i < 100; i++) void client.schedule(`/jobs/${i}`, '10 * * * * *', task);
+  await advanceTo(9);
+  const walkCount = world.of('walk').length;
+  world.nodes[0].fate = ({ kind }) => (kind === 'walk' ? 'mute' : 'answer');
+  await advanceTo(10.1, 100);
+  expect(world.of('walk').length - walkCount).toBe(64);
+  world.nodes[0].fate = () => 'answer';
+  await advanceTo(30);
+  expect(runningCount).toBe(100);
 });

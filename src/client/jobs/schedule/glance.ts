@@ -1,0 +1,21 @@
+// Reads the record of a schedule together with the head of its lock's queue, in one linearizable request.
+import { childPath, isQueueEntry, type QueueFile } from '../../locks/index.ts';
+import type { RunRecord } from '../run-record.ts';
+import type { Runner } from '../runner.ts';
+
+export type Glance = {
+  readonly revision: number;
+  /** `null` if there is no record. */
+  readonly text: string | null;
+  readonly head: QueueFile | null;
+};
+
+/** Returns `null` if unrelated files hide the queue. The record's name sorts before all entries. */
+export async function glance(runner: Runner, record: RunRecord): Promise<Glance | null> {
+  const { deps, path, stopped: signal } = runner;
+  const { at, files, more } = await deps.client.firstPage(childPath(path, '*'), { signal });
+  const head = files.find(isQueueEntry) ?? null;
+  if (head === null && more) return null;
+  const text = files.find((file) => file.path === record.path)?.text() ?? null;
+  return { revision: at, text, head };
+}
