@@ -1,5 +1,6 @@
 // All benchmark cases, in table order.
 import { backupCases } from './backup.mjs';
+import { commandScaleCases } from './commands-at-scale.mjs';
 import { configCase, configCostCases } from './config.mjs';
 import { deleteTreeCase } from './delete-tree.mjs';
 import { etcdApiCases } from './etcd/etcd-api.mjs';
@@ -13,6 +14,7 @@ import { growthCases } from './growth.mjs';
 import { httpWatchesCase } from './http-watches.mjs';
 import { idleCases } from './idle.mjs';
 import { queueCases } from './jobs/queue.mjs';
+import { scheduleFleetCases } from './jobs/schedule-fleet.mjs';
 import { jobCases } from './jobs/schedules.mjs';
 import { shareCases } from './jobs/share.mjs';
 import { keysCase } from './keys.mjs';
@@ -76,6 +78,8 @@ export const cases = [
   ...lockCases,
   ...shareCases,
   ...jobCases,
+  ...scheduleFleetCases,
+  ...commandScaleCases,
   ...queueCases,
   servicesCase,
   ...gatewayCases,

@@ -105,6 +105,11 @@ export const configCostCases = [
     ],
   },
   {
+    id: 'cache',
+    about: 'one change among 10,000 documents of configs, with a cacheFile',
+    metrics: [{ key: 'writtenBytes', unit: 'B' }, ...toMs('changeMs')],
+  },
+  {
     id: 'directory',
     about: 'one change of a configuration in a directory of 10,000 files',
     metrics: [

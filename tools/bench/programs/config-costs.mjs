@@ -1,5 +1,9 @@
 // Measures one of `configCostCases`, and prints its figures. All times are CPU times.
 import { execFile } from 'node:child_process';
+import { mkdtempDisposableSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
@@ -55,6 +59,26 @@ async function measureTenants() {
   return { changeRatio: changeMs / fewMs, startRatio: startMs / followMs, changeMs, startMs };
 }
 
+/** The bytes are those of all write calls of this process, including its requests. */
+async function measureCache() {
+  const createLarge = (n) => `${createDocument(n)}#`.padEnd(500, '-');
+  const readWrittenBytes = () =>
+    Number(/wchar: (\d+)/.exec(readFileSync('/proc/self/io', 'utf8'))[1]);
+  await fill(10_000, (i) => `/cached/${i}.yaml`, createLarge);
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'doozer-bench-cache-'));
+  const cacheFile = join(directory.path, 'cache');
+  using tenants = await client.configs('/cached/*.yaml', schema, { cacheFile });
+  const change = async (i) => {
+    await tenants.waitForRevision(await client.set(`/cached/${i}.yaml`, createLarge(-i)));
+    // The cache is written at most once a second.
+    await sleep(1300);
+  };
+  await measure(change, 2);
+  const [count, bytesBefore] = [6, readWrittenBytes()];
+  const changeMs = await measure(change, count);
+  return { writtenBytes: (readWrittenBytes() - bytesBefore) / count, changeMs };
+}
+
 async function measureDirectory() {
   await fill(10_000, (i) => `/settings/n${i}`, String);
   using config = await client.config('/settings', z.record(z.string(), z.number()));
@@ -89,7 +113,12 @@ async function measureStatus() {
   return { ratio: manyMs / fewMs, fewMs, manyMs };
 }
 
-const cases = { tenants: measureTenants, directory: measureDirectory, status: measureStatus };
+const cases = {
+  cache: measureCache,
+  tenants: measureTenants,
+  directory: measureDirectory,
+  status: measureStatus,
+};
 console.log('ready');
 console.log(JSON.stringify(await cases[id]()));
 process.exit();

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { poll } from '../../../lib/rig.mjs';
+import { readFinalOutput, startHelper } from '../../helpers.mjs';
 import { connectTo } from '../../nodes.mjs';
 import { startCluster } from '../../systems/start.mjs';
 
@@ -59,7 +60,23 @@ const eachCase = {
   },
 };
 
-export const shareCases = [...countedCases, eachCase];
+const planCase = {
+  name: 'share-plan',
+  about: 'the bytes of the plan that one new file among 4,000 shards writes, on average',
+  systems: ['doozer'],
+  metrics: [{ key: 'planBytes', unit: 'B' }],
+  open: async (stage) => {
+    const cluster = await startCluster(stage, { voters: 1 });
+    const env = { BENCH_CHECKOUT: stage.contender.stand.checkout };
+    const round = async (n) => {
+      const helper = await startHelper('share-plan', [cluster.addresses[0], `/bench/${n}`], env);
+      return JSON.parse(await readFinalOutput(helper));
+    };
+    return { round, close: () => cluster.end() };
+  },
+};
+
+export const shareCases = [...countedCases, eachCase, planCase];
 
 /** `startMs` is the slowest of ten. */
 async function measureEach(clients, path) {
