@@ -74,26 +74,21 @@ export class RunRecord {
     return text;
   }
 
-  async write({ entry }: Holder, text: string): Promise<void> {
+  async write({ entry }: Holder, text: string, releasesLock = false): Promise<void> {
     // After a rollback of the cluster, the guard may be that of another holder.
-    if (mayBeReissued(entry.lease)) throw entry.lease.lost.reason;
-    await this.#runner.deps.client.set(this.path, text, { guard: entry.guard });
-  }
-
-  async #writeAndRelease({ entry }: Holder, text: string): Promise<void> {
     if (mayBeReissued(entry.lease)) throw entry.lease.lost.reason;
     const decision = await this.#runner.deps.client.transact({
       compares: [entry.guard],
-      ifTrue: [put(this.path, text), del(entry.path)],
-      ifFalse: [get(this.path)],
+      ifTrue: [put(this.path, text), ...(releasesLock ? [del(entry.path)] : [])],
+      ifFalse: releasesLock ? [get(this.path)] : [],
     });
-    // An earlier try with an unknown outcome may have succeeded.
+    // An earlier try with an unknown outcome may have released the lock.
     if (!decision.succeeded && (decision.results[0] as FileContent | null)?.text() !== text)
       throw new ClusterError(
         'ERR_LOCK_LOST',
         `Cannot write ${this.shownPath}: the lock "${entry.path}" is no longer held`,
       );
-    QueueEntry.markDeleted(entry);
+    if (releasesLock) QueueEntry.markDeleted(entry);
   }
 
   /** Makes one attempt, and records its start and its end. It is `done` only once that is stored. */
@@ -127,7 +122,7 @@ export class RunRecord {
     const runner = this.#runner;
     for (let failures = 0; ; failures++) {
       try {
-        await (releasesLock ? this.#writeAndRelease(holder, text) : this.write(holder, text));
+        await this.write(holder, text, releasesLock);
         this.#unrecorded = null;
         return;
       } catch (error) {

@@ -31,6 +31,8 @@ export type Caller = {
 export type QueueClient = QueueEntryClient & {
   readonly clock: Clock;
   readonly joinLimiter: JoinLimiter;
+  /** Replaces the default time after which an entry watches its own file. */
+  readonly ownWatchDelayMs?: number;
   /** Returns the functions from which the current call descends. */
   readonly listCallers: () => readonly Caller[];
   /** See `Outage.waitForEnd`. */
@@ -185,7 +187,7 @@ export class QueueEntry implements Lock {
     this.#callers = client.listCallers();
     this.#endsWithLease = ownsLease;
     bindMethods(this);
-    this.#watchStartTimer = client.clock.after(watchDelayMs, () => {
+    this.#watchStartTimer = client.clock.after(client.ownWatchDelayMs ?? watchDelayMs, () => {
       this.#watchStartTimer = null;
       void this.#watchOwnFile();
     });

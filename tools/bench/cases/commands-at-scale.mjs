@@ -1,5 +1,6 @@
 // Two commands at a usual size and at ten times that, each against its nearest plain operation. The times are the CPU
 // times of the command and of one node.
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { poll } from '../../lib/rig.mjs';
@@ -85,11 +86,15 @@ async function countRequests(address) {
 /** Of ten jobs, one is a queue with a waiting job, one is a step that runs, and the others are schedules. */
 async function prepareJobs(client, run, count) {
   let runningCount = 0;
+  const runStep = ({ signal }) => {
+    runningCount++;
+    return once(signal, 'abort');
+  };
   for (let i = 0; i < count; i++) {
     const path = `/jobs/${i}`;
     if (i % 10 === 0) await client.queue(path).add({ i });
     else if (i % 10 === 1)
-      client.once(path, () => new Promise(() => runningCount++)).catch(() => {});
+      client.once(path, runStep).catch(() => {});
     else void client.schedule(path, '0 3 1 1 *', () => {});
   }
   const isStarted = async () =>

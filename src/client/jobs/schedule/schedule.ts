@@ -36,6 +36,8 @@ import type { ScheduleOptions } from './types.ts';
 
 /** After a failed attempt, the other processes get this long to queue first. */
 const yieldMs = 250;
+/** In a burst, even an empty run outlasts a lock's usual delay, and its watch would cost two more requests. */
+const ownWatchDelayMs = 1000;
 
 export async function schedule(
   deps: JobDeps,
@@ -59,7 +61,8 @@ export async function schedule(
   const startedAtMs = activity.steadyMs() - (clock.now() - calledAtMs);
   const { lockLeases } = deps.processLeases;
   const sharedLease = lockLeases.join(runner.lengthMs);
-  const parts = { activity, file, presence, runner, sharedLease, startedAtMs, task };
+  const lockClient = { ...deps.client, ownWatchDelayMs };
+  const parts = { activity, file, lockClient, presence, runner, sharedLease, startedAtMs, task };
   const job = { ...times, ...parts, previous: null, turnMs: null };
 
   try {
@@ -188,11 +191,11 @@ async function tryTurn(
   retire: () => void,
 ): Promise<Wake | null> {
   const { file, runner } = job;
-  const { client, processName: body } = runner.deps;
+  const { processName: body } = runner.deps;
   const queued = toQueued(job);
   let entry: QueueEntry;
   try {
-    entry = await QueueEntry.join(client, runner.path, { body, lease }, runner.stopped);
+    entry = await QueueEntry.join(job.lockClient, runner.path, { body, lease }, runner.stopped);
   } catch (error) {
     const isRevoked = getErrorCode(error) === 'ERR_NO_LEASE';
     if (isRevoked || (error instanceof ClusterError && error.effect === 'unknown')) retire();

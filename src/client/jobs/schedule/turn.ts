@@ -9,7 +9,7 @@ import {
 } from '../../../core/locks/index.ts';
 import { formatTimestamp } from '../../../protocol/native/index.ts';
 import { warn } from '../../common/index.ts';
-import type { Holder } from '../../locks/index.ts';
+import type { Holder, QueueClient } from '../../locks/index.ts';
 import type { Activity } from '../activity.ts';
 import { findSetback } from '../attempt.ts';
 import type { RunRecord } from '../run-record.ts';
@@ -34,6 +34,7 @@ export type Schedule = Pick<Situation, 'catchUp' | 'expression' | 'next' | 'time
   readonly runner: Runner;
   readonly activity: Activity;
   readonly file: RunRecord;
+  readonly lockClient: QueueClient;
   readonly presence: Presence;
   readonly sharedLease: SharedLease;
   readonly task: (run: ScheduledRun) => unknown;
