@@ -4,7 +4,7 @@ import type { ConfigQuery, ConfigState, ConfigVerdict } from '../../protocol/nat
 import { type EventOptions, warnEachTime } from '../common/index.ts';
 import { getFollowedRevision } from '../data/index.ts';
 import { withTimeout } from '../transport/index.ts';
-import { ConfigCache } from './cache.ts';
+import { ConfigCache } from './cache/cache.ts';
 import { LiveValues } from './live-values.ts';
 import type { ConfigDeps, ConfigOptions } from './options.ts';
 import { ConfigReader, toEndError, toFixedPart } from './reader.ts';

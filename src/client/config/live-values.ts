@@ -2,8 +2,8 @@
 import { limits } from '../../base/index.ts';
 import { warnEachTime } from '../common/index.ts';
 import { type Batch, Batches } from './batches.ts';
-import type { ConfigCache } from './cache.ts';
-import { CacheWriter } from './cache-writer.ts';
+import type { ConfigCache } from './cache/cache.ts';
+import { CacheWriter } from './cache/writer.ts';
 import { InvalidValueError } from './schema.ts';
 import { type ConfigFile, findRevision, type Position, type Snapshot } from './snapshot.ts';
 import {

@@ -3,7 +3,7 @@ import { ClusterError, limits } from '../../base/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { warnEachTime } from '../common/index.ts';
-import type { ConfigCache } from './cache.ts';
+import type { ConfigCache } from './cache/cache.ts';
 import type { ConfigOptions } from './options.ts';
 import { type ConfigReader, type LiveState, toEndError } from './reader.ts';
 import { findRevision, type Snapshot } from './snapshot.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
-import { ConfigCache } from '../../../src/client/config/cache.ts';
+import { ConfigCache } from '../../../src/client/config/cache/cache.ts';
 import { privateFiles } from '../../../src/client/connect/private-files.ts';
 import { collectWarnings } from '../warnings.ts';
 

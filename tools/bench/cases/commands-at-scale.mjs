@@ -93,8 +93,7 @@ async function prepareJobs(client, run, count) {
   for (let i = 0; i < count; i++) {
     const path = `/jobs/${i}`;
     if (i % 10 === 0) await client.queue(path).add({ i });
-    else if (i % 10 === 1)
-      client.once(path, runStep).catch(() => {});
+    else if (i % 10 === 1) client.once(path, runStep).catch(() => {});
     else void client.schedule(path, '0 3 1 1 *', () => {});
   }
   const isStarted = async () =>

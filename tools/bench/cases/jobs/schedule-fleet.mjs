@@ -41,7 +41,7 @@ async function measure(stage, processCount, seconds) {
   for (let i = 0; i < processCount; i++) {
     const address = cluster.addresses[i % cluster.addresses.length];
     fleet.push(
-      await startHelper('schedule-fleet', [count, `*/${seconds} * * * * *`, address], env),
+      await startHelper('jobs/schedule-fleet', [count, `*/${seconds} * * * * *`, address], env),
     );
   }
   const takeRuns = async () => {

@@ -69,7 +69,11 @@ const planCase = {
     const cluster = await startCluster(stage, { voters: 1 });
     const env = { BENCH_CHECKOUT: stage.contender.stand.checkout };
     const round = async (n) => {
-      const helper = await startHelper('share-plan', [cluster.addresses[0], `/bench/${n}`], env);
+      const helper = await startHelper(
+        'jobs/share-plan',
+        [cluster.addresses[0], `/bench/${n}`],
+        env,
+      );
       return JSON.parse(await readFinalOutput(helper));
     };
     return { round, close: () => cluster.end() };

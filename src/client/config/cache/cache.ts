@@ -1,10 +1,10 @@
 // Keeps the last valid files of a configuration in a private local file. It holds the stored text
 // instead of the schema's value, so that a new version of the program validates it with its own schema.
-import { errorMessage, type Prng } from '../../base/index.ts';
-import { warnEachTime } from '../common/index.ts';
-import { CacheContents, type CachedFiles, fileStart } from './cache-format.ts';
-import type { PrivateFiles } from './private-files.ts';
-import type { ConfigFile, Snapshot } from './snapshot.ts';
+import { errorMessage, type Prng } from '../../../base/index.ts';
+import { warnEachTime } from '../../common/index.ts';
+import type { PrivateFiles } from '../private-files.ts';
+import type { ConfigFile, Snapshot } from '../snapshot.ts';
+import { CacheContents, type CachedFiles, fileStart } from './format.ts';
 
 /** The second append follows a lost race with another process. The last try only verifies it. */
 const triesMax = 3;

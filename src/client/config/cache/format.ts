@@ -1,7 +1,7 @@
 // The text of a cache file. Version 1 is one JSON object with all files. Version 2 has that object as its first line,
 // and a further line for each later write. A line takes effect whole or not at all, so a crash leaves an earlier state.
-import { isRecord, parseRecord, sameBytes } from '../../base/index.ts';
-import type { PrivateFiles } from './private-files.ts';
+import { isRecord, parseRecord, sameBytes } from '../../../base/index.ts';
+import type { PrivateFiles } from '../private-files.ts';
 
 export const fileStart = '{"doozerConfigCache":';
 /** A smaller cache costs about as much to replace as to extend, so it has version 1, which every release reads. */

@@ -1,7 +1,7 @@
 // Prints the bytes that three workers write to their plan for each new file among 4,000.
 import { once } from 'node:events';
-import { pause, poll } from '../../lib/rig.mjs';
-import { loadModule } from '../load-module.mjs';
+import { pause, poll } from '../../../lib/rig.mjs';
+import { loadModule } from '../../load-module.mjs';
 
 const [address, root] = process.argv.slice(2);
 const { connect, put } = await loadModule('client/connect');

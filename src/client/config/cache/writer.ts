@@ -1,5 +1,5 @@
-import { pause } from '../../io/async/index.ts';
-import type { Clock } from '../../io/interfaces/index.ts';
+import { pause } from '../../../io/async/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
 
 type WriterDeps = {
   readonly clock: Clock;

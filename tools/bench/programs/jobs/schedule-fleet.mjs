@@ -1,7 +1,7 @@
 // One process of a fleet with empty schedules: COUNT EXPRESSION ADDRESS. For each line of input, it prints the
 // number of runs and the longest delay since the line before.
 import { createInterface } from 'node:readline';
-import { loadModule } from '../load-module.mjs';
+import { loadModule } from '../../load-module.mjs';
 
 const [count, expression, address] = process.argv.slice(2);
 const { connect } = await loadModule('client/connect');
