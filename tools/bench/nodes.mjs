@@ -11,6 +11,9 @@ const startMs = 120_000;
 /** Node parses all its CA certificates at every start if this variable names a file. */
 export const nodeEnv = { NODE_EXTRA_CA_CERTS: '' };
 
+/** A node refuses the library of a much older build, so each is reached with its own. */
+const checkoutByAddress = new Map();
+
 export const freeAddress = async () => (await freeAddresses(1))[0];
 
 /**
@@ -30,6 +33,7 @@ export function startNode(plan) {
     ...rest
   } = plan;
   rejectUnknownOptions(rest);
+  checkoutByAddress.set(address, join(doozerd, '..', '..'));
   const words = [...nodeArgs, doozerd, '-l', address, '-w', 'false', '--data-dir', data, ...args];
   const log = join(folder, `${address.replace(':', '-')}.log`);
   const [program, ...programArgs] = [...via, process.execPath, ...words];
@@ -48,7 +52,10 @@ export function startNode(plan) {
   });
 }
 
-const connect = async (options) => (await loadModule('client/connect')).connect(options);
+async function connect(options) {
+  const checkout = checkoutByAddress.get(options.addresses[0]);
+  return (await loadModule('client/connect', 'index.ts', checkout)).connect(options);
+}
 
 export const connectTo = (...addresses) => connectWithSecret(undefined, addresses);
 
