@@ -5,10 +5,13 @@ import { once } from 'node:events';
 import { createServer, get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { releasedLibrary } from '../support/released.ts';
-import { pause, poll } from '../support/wait.ts';
+import { runSession } from '../combined/session.ts';
+import { hasQueueAndStores, releasedLibrary, releasedStores } from '../support/released.ts';
+import { expect, pause, poll } from '../support/wait.ts';
+import { startJobs } from './jobs.ts';
 
-const { connect, del, put } = await releasedLibrary(process.argv[2] ?? '');
+const installed = process.argv[2] ?? '';
+const { connect, del, put } = await releasedLibrary(installed);
 const client = await connect({ client: 'churn' });
 
 async function repeat(
@@ -47,6 +50,21 @@ void repeat('connections', 1000, async (name) => {
   const visitor = await connect({ client: name });
   await visitor.count(`/churn/${name}`, 1, { ttl: '5s' }).finally(() => visitor.close());
 });
+
+if (hasQueueAndStores(installed)) {
+  void repeat('jobs', 1000, startJobs(client));
+
+  const { rateLimitStore, sessionStore } = await releasedStores(installed);
+  const sessions = sessionStore(client, '/churn/sessions');
+  const hits = rateLimitStore(client, '/churn/hits');
+  hits.init({ windowMs: 60_000, limit: 100 });
+  void repeat('sessions', 500, async (name) => {
+    const wrongResult = await runSession(sessions, name);
+    if (wrongResult !== null) throw new Error(wrongResult);
+    await hits.increment(name);
+    expect((await hits.increment(name)).totalHits === 2, 'the rate limit counts both requests');
+  });
+}
 
 const callService = (name: string): Promise<string> =>
   new Promise<IncomingMessage>((resolve, reject) => {

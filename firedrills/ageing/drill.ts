@@ -12,6 +12,7 @@ import { Network } from '../support/network.ts';
 import { parseIntegerOptions, takeOption, UsageError } from '../support/options.ts';
 import { type DrillPlan, minuteMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
+import { hasQueueAndStores } from '../support/released.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { runInside } from '../support/run-inside.ts';
 import { createProbeEnv, measureProbes } from '../support/usage.ts';
@@ -116,7 +117,8 @@ function checkUsage(months: readonly ReadonlyMap<string, Sample>[]): string[] {
 function checkChurn(site: Site, reporter: Reporter): string[] {
   const lines = readFileSync(site.host('churn').logFile, 'utf8').split('\n');
   const problems = lines.filter((line) => line.startsWith('failed')).slice(0, 10);
-  for (const task of churnTasks) {
+  const newTasks = hasQueueAndStores(site.packages.tested) ? ['jobs', 'sessions'] : [];
+  for (const task of [...churnTasks, ...newTasks]) {
     reporter.result(`${lines.filter((line) => line === task).length} rounds of ${task}`);
     if (!lines.slice(-500).includes(task)) problems.push(`the rounds of ${task} have stopped`);
   }

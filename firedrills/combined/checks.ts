@@ -95,6 +95,9 @@ export const hasServed = (entries: readonly Entry[], service: Service): boolean 
         : entry.kind === 'write' && service === 'cluster'),
   );
 
+export const mayLoseWrites = (episode: Episode): boolean =>
+  episode.some((fault) => hasTrait(fault, 'founds') || hasTrait(fault, 'rewinds'));
+
 /** Retains what the applications were promised, from one episode to the next. */
 export class Ledger {
   readonly #writes = new Set<string>();
@@ -105,6 +108,31 @@ export class Ledger {
   #lastLock: Entry[] = [];
   /** The orders that are known to have reached the store. */
   readonly #savedOrders = new Set(['first']);
+
+  /** When each acknowledged job that has not run was added. */
+  readonly #waitingJobs = new Map<string, number>();
+  readonly #ranJobs = new Set<string>();
+
+  /** Returns the jobs that were acknowledged before `beforeMs` and have not run. Entries may be passed again. */
+  listWaitingJobs(entries: readonly Entry[], beforeMs: number): string[] {
+    for (const entry of entries) {
+      if (entry.isStaging) continue;
+      if (entry.kind === 'job') this.#ranJobs.add(entry.id);
+      if (entry.kind === 'job-added') this.#waitingJobs.set(entry.id, entry.atMs);
+    }
+    for (const id of this.#waitingJobs.keys())
+      if (this.#ranJobs.has(id)) this.#waitingJobs.delete(id);
+    return [...this.#waitingJobs].flatMap(([id, atMs]) => (atMs < beforeMs ? id : []));
+  }
+
+  /** Checks that the jobs from before `beforeMs` have run. */
+  checkJobs(episode: Episode, entries: readonly Entry[], beforeMs: number): Finding[] {
+    const lost = this.listWaitingJobs(entries, beforeMs);
+    for (const id of lost) this.#waitingJobs.delete(id);
+    return lost.length === 0 || mayLoseWrites(episode)
+      ? []
+      : [{ promise: 1, text: `acknowledged jobs have not run: ${summarise(lost)}` }];
+  }
 
   /** Returns the writes that were acknowledged and should exist. */
   addWrites(entries: readonly Entry[]): string[] {
@@ -142,6 +170,8 @@ export class Ledger {
       ...checkLocks(episode, locks),
       ...checkSingleShop(episode, entries),
       ...checkResponses(episode, entries),
+      ...checkSessions(episode, entries),
+      ...checkRepeatedJobs(episode, entries),
     ];
   }
 
@@ -258,6 +288,23 @@ export function checkBackupAt(
       promise: 1,
       text: `the backup at a time ${fault} writes: ${summarise(found.map((one) => `${one.id}, ${Math.round(Math.abs(one.atMs - atMs))} ms away`))}`,
     }));
+}
+
+function checkSessions(episode: Episode, entries: readonly Entry[]): Finding[] {
+  if (mayLoseWrites(episode)) return [];
+  return ofKind(entries, 'session').flatMap(({ isStaging, wrongResult }): Finding[] =>
+    isStaging || wrongResult === null ? [] : [{ promise: 1, text: wrongResult }],
+  );
+}
+
+/** A job runs at least once, and only a fault may repeat it. */
+function checkRepeatedJobs(episode: Episode, entries: readonly Entry[]): Finding[] {
+  if (episode.length > 0) return [];
+  const runs = Map.groupBy(entries, (entry) => (entry.kind === 'job' ? entry.id : null));
+  const repeated = [...runs].flatMap(([id, { length }]) => (id !== null && length > 1 ? id : []));
+  return repeated.length === 0
+    ? []
+    : [{ promise: 2, text: `jobs ran twice without a fault: ${summarise(repeated)}` }];
 }
 
 function checkLocks(episode: Episode, entries: readonly Entry[]): Finding[] {

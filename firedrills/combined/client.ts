@@ -1,12 +1,13 @@
 // An application: `client.ts PACKAGE`. It writes files, takes keys and a lock, changes and follows a
-// document, sends requests through the gateway, and records each result.
+// document, adds and runs jobs, stores sessions, sends requests through the gateway, and records each result.
 import { randomBytes } from 'node:crypto';
 import { lookup, Resolver } from 'node:dns/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { releasedLibrary } from '../support/released.ts';
+import { hasQueueAndStores, releasedLibrary, releasedStores } from '../support/released.ts';
 import { pause } from '../support/wait.ts';
 import { record, sharedMs } from './records.ts';
+import { runSession } from './session.ts';
 
 const intervalMs = 1000;
 const timeoutMs = 10_000;
@@ -58,7 +59,8 @@ function callRepeatedly(wanted: string): Promise<never> {
 void callRepeatedly('web');
 void callRepeatedly('shop');
 
-const { connect } = await releasedLibrary(process.argv[2] ?? '');
+const installed = process.argv[2] ?? '';
+const { connect } = await releasedLibrary(installed);
 void repeat('connect', async () => {
   const client = await connect({ client: 'app' });
   void repeat('write', async () => {
@@ -83,6 +85,21 @@ void repeat('connect', async () => {
       if (!lock.isLost) record({ kind: 'lock', token: lock.token, fromMs, untilMs });
     }),
   );
+  if (hasQueueAndStores(installed)) {
+    const queue = client.queue<string>('/app/queue');
+    void repeat('job-added', async () => {
+      const id = `${self}-${count++}`;
+      await queue.add(id, { group: self });
+      record({ kind: 'job-added', id });
+    });
+    void repeat('job', () =>
+      queue.work(async ({ data }) => record({ kind: 'job', id: data }), { concurrency: 4 }),
+    );
+    const sessions = (await releasedStores(installed)).sessionStore(client, '/app/sessions');
+    void repeat('session', async () =>
+      record({ kind: 'session', wrongResult: await runSession(sessions, `${self}-${count++}`) }),
+    );
+  }
   await repeat('document', async () => {
     const validate = (value: unknown) => ({ value: value as { edition: number } });
     const schema = { '~standard': { version: 1, vendor: 'drill', validate } } as const;

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
 import type { Scratch } from '../support/processes.ts';
+import { hasQueueAndStores } from '../support/released.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { pause } from '../support/wait.ts';
 import {
@@ -10,6 +11,7 @@ import {
   hasServed,
   Ledger,
   listHealthyServices,
+  mayLoseWrites,
   summarise,
 } from './checks.ts';
 import type { Host } from './host.ts';
@@ -77,7 +79,12 @@ export class Player {
         promise: 6,
         text: `no recovery within ${recoveryMs / 1000} s: ${obstacle}`,
       });
-    else await this.#checkData(episode, faultsEndMs);
+    else {
+      const recoveredMs = sharedMs();
+      await this.#awaitJobs(episode, recoveredMs);
+      await this.#checkData(episode, faultsEndMs);
+      this.#findings.push(...this.#ledger.checkJobs(episode, this.#entries, recoveredMs));
+    }
     this.#findings.push(...this.#ledger.check(episode, this.#entries), ...this.#findSecrets());
     this.#entries = [];
     await this.resources.sample(
@@ -148,6 +155,9 @@ export class Player {
   /** Returns a function that says what does not work yet. */
   #watchRecovery(): (status: ClusterStatus | null) => Promise<string | null> {
     let sinceMs = sharedMs();
+    const tasks = ['write', 'number', 'short', 'lock', 'document', 'web', 'shop'];
+    const hasQueue = hasQueueAndStores(this.#site.packages.tested);
+    if (hasQueue) tasks.push('job-added', 'session');
     return async (status) => {
       if (status === null || status.verdict !== 'healthy' || status.problems.length > 0) {
         sinceMs = sharedMs();
@@ -167,9 +177,7 @@ export class Player {
               ? entry.service
               : entry.kind;
         });
-        return ['write', 'number', 'short', 'lock', 'document', 'web', 'shop']
-          .filter((kind) => !done.includes(kind))
-          .map((kind) => `${kind} on ${client}`);
+        return tasks.filter((kind) => !done.includes(kind)).map((kind) => `${kind} on ${client}`);
       });
       const webs = groups.webs.filter(
         (web) => !entries.some((entry) => entry.kind === 'response' && entry.server === web),
@@ -177,6 +185,7 @@ export class Player {
       const missing = [
         ...lacking,
         ...webs,
+        ...(hasQueue && !entries.some(({ kind }) => kind === 'job') ? ['the queue'] : []),
         ...(status.replicas.length === 0 ? ['the replica'] : []),
         ...(status.failureTolerance < 1 ? ['a third voter'] : []),
       ];
@@ -226,6 +235,12 @@ export class Player {
   #listSince(ms: number): Entry[] {
     this.#entries.push(...this.#readRecords().map((line) => JSON.parse(line) as Entry));
     return this.#entries.filter(({ atMs }) => atMs >= ms);
+  }
+
+  async #awaitJobs(episode: Episode, beforeMs: number): Promise<void> {
+    const endMs = sharedMs() + (mayLoseWrites(episode) ? 0 : servingMs);
+    const isWaiting = () => this.#ledger.listWaitingJobs(this.#listSince(0), beforeMs).length > 0;
+    while (isWaiting() && sharedMs() < endMs) await pause(1000);
   }
 
   /** Compares the acknowledged writes with the cluster, and the cluster with its backup. */

@@ -28,6 +28,8 @@ export type Fact =
       /** The machine that responded. */
       readonly server: string;
     }
+  | { readonly kind: 'job-added' | 'job'; readonly id: string }
+  | { readonly kind: 'session'; readonly wrongResult: string | null }
   | { readonly kind: 'shop-opened'; readonly orders: readonly string[]; readonly integrity: string }
   | { readonly kind: 'shop-runs'; readonly instance: string }
   /** A request of any kind that has ended, with `error` if it has failed. */

@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as library from '../../src/client/connect/index.ts';
+import type * as stores from '../../src/client/stores/index.ts';
 
 export const latestRelease = {
   version: '0.11.0',
@@ -31,8 +32,16 @@ export function installArchive(top: string, directory: string, archive: string):
   return installed;
 }
 
+const readExports = (installed: string) =>
+  JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8')).exports;
+
 /** Imports the client library of the package in `installed`. */
-export function releasedLibrary(installed: string): Promise<typeof library> {
-  const { exports } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
-  return import(pathToFileURL(join(installed, exports['.'].default)).href);
-}
+export const releasedLibrary = (installed: string): Promise<typeof library> =>
+  import(pathToFileURL(join(installed, readExports(installed)['.'].default)).href);
+
+/** 0.11.0 has neither. */
+export const hasQueueAndStores = (installed: string): boolean =>
+  './stores' in readExports(installed);
+
+export const releasedStores = (installed: string): Promise<typeof stores> =>
+  import(pathToFileURL(join(installed, readExports(installed)['./stores'].import.default)).href);

@@ -52,7 +52,28 @@ describe('the checks', () => {
     untilMs: fromMs + 5,
   });
 
+  it('report an acknowledged job that has not run, unless the cluster went back', () => {
+    const added = (id: string, atMs: number) => ({ kind: 'job-added', id, atMs });
+    const entries = [{ kind: 'job', id: 'a' }, added('a', 1), added('b', 2), added('c', 20)];
+    const check = (ledger, faults: string, given, beforeMs: number) =>
+      ledger.checkJobs(parseEpisode(faults), given, beforeMs).map(({ text }) => text);
+    const ledger = new Ledger();
+    expect(check(ledger, 'pause:server1', entries, 10)).toEqual([
+      expect.stringMatching(/1, such as b/),
+    ]);
+    expect(check(ledger, 'pause:server1', [], 30)).toEqual([expect.stringMatching(/1, such as c/)]);
+    expect(check(new Ledger(), 'images-replace:all', entries, 10)).toEqual([]);
+  });
+
+  it('report a job that runs twice without a fault', () => {
+    const job = { kind: 'job', id: 'a' };
+    expect(new Ledger().check([], [job, job])).toMatchObject([{ promise: 2 }]);
+    expect(new Ledger().check(parseEpisode('pause:client1'), [job, job])).toEqual([]);
+  });
+
   it.each([
+    ['pause:server1', [{ kind: 'session', wrongResult: 'it has returned' }], ['1']],
+    ['pause:server1', [{ kind: 'session', wrongResult: null }], []],
     ['images-replace:all', [key, key], ['2']],
     ['images-replace:all+store-away:store', [key, key], ['2 excused']],
     ['store-away:store', [key, key], ['2']],
