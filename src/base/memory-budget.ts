@@ -20,7 +20,7 @@ export type ClientBudget = {
   readonly streams: number;
 };
 
-/** The bounds of everything that grows in a node's memory. docs/reference/memory.md explains each. */
+/** The bounds of everything that grows in a node's memory. */
 export type MemoryBudget = {
   /** The cluster rejects writes that add data once the tree's estimated usage reaches this. */
   readonly quotaBytes: number;
