@@ -1,4 +1,4 @@
-// Reads the record of a schedule together with the head of its lock's queue, in one linearizable request.
+// Reads the record of a schedule together with the head of its lock's queue, in one request.
 import { childPath, isQueueEntry, type QueueFile } from '../../locks/index.ts';
 import type { RunRecord } from '../run-record.ts';
 import type { Runner } from '../runner.ts';
@@ -11,9 +11,14 @@ export type Glance = {
 };
 
 /** Returns `null` if unrelated files hide the queue. The record's name sorts before all entries. */
-export async function glance(runner: Runner, record: RunRecord): Promise<Glance | null> {
+export async function glance(
+  runner: Runner,
+  record: RunRecord,
+  local = false,
+): Promise<Glance | null> {
   const { deps, path, stopped: signal } = runner;
-  const { at, files, more } = await deps.client.firstPage(childPath(path, '*'), { signal });
+  const options = { local, signal };
+  const { at, files, more } = await deps.client.firstPage(childPath(path, '*'), options);
   const head = files.find(isQueueEntry) ?? null;
   if (head === null && more) return null;
   const text = files.find((file) => file.path === record.path)?.text() ?? null;

@@ -6,6 +6,8 @@ import { createPrng, type Prng } from '../../../base/index.ts';
 const standByMsMax = 6000;
 /** All processes look within this part of the interval, before a later time replaces the due one. */
 const intervalPart = 0.75;
+/** Random slots keep two processes from going through a backlog in one order. With few, their reads share messages. */
+const slotsMin = 4;
 
 /** The index of a process among those that have the same times, which are `count` in all. */
 export type Position = { readonly index: number; readonly count: number };
@@ -26,7 +28,7 @@ export function toStandByMs(
   const rank = (index + createPrng(hashText(`${path} ${dueMs}`)).below(count)) % count;
   if (rank === 0) return 0;
   const intervalMs = (nextMs ?? Number.POSITIVE_INFINITY) - dueMs;
-  // The random part keeps two processes from going through a backlog in the same order.
-  const part = (rank - 1 + prng.below(1000) / 1000) / (count - 1);
+  const slotCount = Math.ceil(slotsMin / (count - 1));
+  const part = (rank - 1 + prng.below(slotCount) / slotCount) / (count - 1);
   return (Math.min(standByMsMax, intervalPart * intervalMs) * (1 + part)) / 2;
 }

@@ -39,6 +39,8 @@ export class Presence {
   /** Names the files of this process. `null` until it has leases. */
   #processId: string | null = null;
   #leaseId = 0;
+  /** This process's file on a lease that it has lost, which may outlast an outage. */
+  #formerPath = '';
   /** Ends the id of each process that has the same times. */
   readonly #timesTag: string;
   /** The files of those processes, including this one. */
@@ -156,6 +158,7 @@ export class Presence {
     if (this.#left.signal.aborted) return;
     // Two calls of one client for the same job must not share their files.
     const processId = `${lease.id}-${this.#serial}${this.#timesTag}`;
+    if (processId !== this.#processId) [this.#formerPath] = this.#toPaths(this.#processId ?? '');
     this.#processId = processId;
     this.#leaseId = lease.id;
     const [connected, recent] = this.#toPaths(processId);
@@ -206,6 +209,7 @@ export class Presence {
 
   #add(file: KnownFile): void {
     const { lease = 0, path, revision } = file;
+    if (path === this.#formerPath) return;
     if (isConnectedProcess(file) && path.endsWith(this.#timesTag + processSuffix)) {
       this.#peerPaths.add(path);
       this.#onPeersChanged();

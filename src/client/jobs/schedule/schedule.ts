@@ -118,7 +118,10 @@ async function look(job: Schedule, admitNext: () => void): Promise<Wake> {
   const { file, presence, runner } = job;
   // The first turn checks the permissions and the clocks.
   const needsLock = job.turnMs === null || file.hasUnrecordedRun || presence.requested.aborted;
-  const seen = needsLock ? null : await glance(runner, file);
+  // An outdated copy can only show a time as not done, which the read under the lock corrects.
+  const seen = needsLock
+    ? null
+    : await glance(runner, file, true).catch(() => glance(runner, file));
   const plan = seen?.text ? preview(job, seen.text) : null;
   if (seen === null || plan === null) return queueForTurn(job, admitNext);
   const { record, step } = plan;
