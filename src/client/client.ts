@@ -207,9 +207,9 @@ export class Client extends Namespace {
   }
 
   /**
-   * Prepares the client for `close`. Stops every `lead`, `share`, `schedule` and `once` for good, and waits until
-   * no request, `update`, `deleteTree`, or function or task that holds a lock is in progress. Watches, waits
-   * for locks, and a running function or task that has called this are not awaited. Returns `false` if the
+   * Prepares the client for `close`. Stops every `lead`, `share`, `schedule`, `once` and queue worker for good, and
+   * waits until no request, `update`, `deleteTree`, or function or task that holds a lock is in progress. Watches,
+   * waits for locks, and a running function or task that has called this are not awaited. Returns `false` if the
    * timeout passed first.
    */
   async drain(options: DrainOptions = {}): Promise<boolean> {
@@ -222,8 +222,9 @@ export class Client extends Namespace {
 
   /**
    * Closes the client. First it aborts the signal of each function or task of `withLock`, `lead`, `share`,
-   * `schedule` and `once`, and keeps their locks until they have returned, unless you pass `force`. Inside
-   * such a function, the call waits only for the others, and the client closes when the function returns.
+   * `schedule` and `once`, and keeps their locks until they have returned, unless you pass `force`. The running
+   * jobs of a queue finish too, but their signals are not aborted. Inside such a function, the call waits only
+   * for the others, and the client closes when the function returns.
    *
    * Pending requests then fail with ERR_STOPPED, or with ERR_OUTCOME_UNKNOWN if they are writes that
    * were sent. The session and the leases that the client keeps alive are revoked, and the connection

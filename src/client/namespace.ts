@@ -868,7 +868,7 @@ export class Namespace {
   }
 
   /**
-   * Returns the job of `schedule`, `once` or `share` at `path`, in order to see its state, run it by hand or remove it.
+   * Returns the job of `schedule`, `once`, `share` or `queue` at `path`, to see its state, run it by hand or remove it.
    * This process need not run the job. The call sends no request.
    *
    * @example

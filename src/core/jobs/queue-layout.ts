@@ -122,17 +122,25 @@ export type Claim = {
   readonly jobs: readonly string[];
   /** Set before the claim's only job, a suspect, starts. */
   readonly isStarted?: true | undefined;
+  /** Copies of the jobs' files as they were added. Only a claim's first version can have them. */
+  readonly bodies?: readonly string[] | undefined;
 };
 
 export const formatClaim = (claim: Claim): string => JSON.stringify(claim);
 
 /** A damaged claim has no jobs. */
 export function parseClaim(text: string): Claim {
-  const { isStarted, jobs } = parseRecord(text) ?? {};
+  const { bodies, isStarted, jobs } = parseRecord(text) ?? {};
   const names: unknown[] = Array.isArray(jobs) ? jobs : [];
+  const valid = names.filter((name) => typeof name === 'string').filter(parseReadyName);
+  const hasBodies =
+    Array.isArray(bodies) &&
+    bodies.length === valid.length &&
+    bodies.every((body) => typeof body === 'string');
   return {
-    jobs: names.filter((name) => typeof name === 'string').filter(parseReadyName),
+    jobs: valid,
     isStarted: isStarted === true || undefined,
+    bodies: hasBodies ? bodies : undefined,
   };
 }
 
