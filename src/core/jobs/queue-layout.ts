@@ -122,25 +122,17 @@ export type Claim = {
   readonly jobs: readonly string[];
   /** Set before the claim's only job, a suspect, starts. */
   readonly isStarted?: true | undefined;
-  /** Copies of the jobs' files as they were added. Only a claim's first version can have them. */
-  readonly bodies?: readonly string[] | undefined;
 };
 
 export const formatClaim = (claim: Claim): string => JSON.stringify(claim);
 
 /** A damaged claim has no jobs. */
 export function parseClaim(text: string): Claim {
-  const { bodies, isStarted, jobs } = parseRecord(text) ?? {};
+  const { isStarted, jobs } = parseRecord(text) ?? {};
   const names: unknown[] = Array.isArray(jobs) ? jobs : [];
-  const valid = names.filter((name) => typeof name === 'string').filter(parseReadyName);
-  const hasBodies =
-    Array.isArray(bodies) &&
-    bodies.length === valid.length &&
-    bodies.every((body) => typeof body === 'string');
   return {
-    jobs: valid,
+    jobs: names.filter((name) => typeof name === 'string').filter(parseReadyName),
     isStarted: isStarted === true || undefined,
-    bodies: hasBodies ? bodies : undefined,
   };
 }
 

@@ -1,8 +1,8 @@
 // Reads the jobs of a claim, and records how their attempts have ended.
-import { getErrorCode, limits, utf8 } from '../../../base/index.ts';
-import { formatClaim, parseClaim, parseReadyName, toGroupPrefix } from '../../../core/jobs/index.ts';
+import { getErrorCode, limits } from '../../../base/index.ts';
+import { formatClaim, parseClaim, toGroupPrefix } from '../../../core/jobs/index.ts';
 import { toQueuePath } from '../../../core/paths/index.ts';
-import { del, FileContent, type Operation, put, takeBatch, when } from '../../data/index.ts';
+import { del, type FileContent, type Operation, put, takeBatch, when } from '../../data/index.ts';
 import { type Ending, type Room, toGroup } from './endings.ts';
 import { type QueueSite, toBaseName } from './site.ts';
 
@@ -19,17 +19,6 @@ export function toKnownClaim(
 ): KnownClaim {
   const { isStarted, jobs } = parseClaim(file.text());
   return { path: file.path, revision: file.revision, jobs, isStarted };
-}
-
-/** Returns the files by name, or `null` unless the claim has their bodies. */
-export function findCopiedJobs(claimText: string): Map<string, FileContent> | null {
-  const { bodies, jobs } = parseClaim(claimText);
-  if (bodies === undefined) return null;
-  const toFile = (name: string, text = ''): FileContent => {
-    const created = parseReadyName(name)?.position ?? 0;
-    return new FileContent({ body: utf8(text), created, revision: created, lease: 0 });
-  };
-  return new Map(jobs.map((name, i) => [name, toFile(name, bodies[i])]));
 }
 
 /** Returns the files by name, without those that were deleted. A group's jobs are usually neighbours, and take one request. */
@@ -134,8 +123,9 @@ export class Ledger {
 
 async function reload({ client }: QueueSite, claim: KnownClaim): Promise<void> {
   const { file } = await client.read(claim.path);
-  const { isStarted, jobs } = parseClaim(file?.text() ?? '');
-  Object.assign(claim, { isStarted, jobs, revision: file?.revision ?? claim.revision });
+  Object.assign(claim, parseClaim(file?.text() ?? ''), {
+    revision: file?.revision ?? claim.revision,
+  });
 }
 
 /** Records that the claim's suspect is about to start. Returns false if the claim has been taken away. */

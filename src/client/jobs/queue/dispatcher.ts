@@ -14,12 +14,11 @@ import { Backlog } from './backlog.ts';
 import { type KnownClaim, Ledger, readClaimedJobs, toKnownClaim } from './claims.ts';
 import { Delays } from './delays.ts';
 import { endAsLost, toGroup } from './endings.ts';
-import { FreshJobs } from './fresh-jobs.ts';
 import { freeOrphanedIds, hasSurplusIds, mayOrphanId } from './orphaned-ids.ts';
 import { listNames, toBaseName, type Work } from './site.ts';
 import type { QueueTime } from './time.ts';
 
-type Change = Pick<Event, 'body' | 'path' | 'text'> & { readonly lease?: number; readonly revision: number };
+type Change = Pick<Event, 'path' | 'text'> & { readonly lease?: number; readonly revision: number };
 type KnownWorker = QueueWorker & { readonly id: string; readonly unchanged: Compare };
 type ClaimedJob = {
   readonly worker: string;
@@ -56,7 +55,6 @@ export class Dispatcher {
   readonly #batcher: Batcher;
   readonly #backlog: Backlog;
   readonly #delays: Delays;
-  readonly #fresh = new FreshJobs();
   readonly #ended = new AbortController();
   readonly #workers = new Map<string, KnownWorker>();
   /** The worker of each entry in the election. Its short lease shows sooner that a worker should get no more jobs. */
@@ -219,7 +217,6 @@ export class Dispatcher {
     if (queue !== this.#work.path) return;
     // A copy of a worker's file has no lease.
     const isAlive = exists && file.lease !== 0;
-    if (part === 'ready' && exists) this.#fresh.note(name, file);
     if (part === 'ready') this.#noteReady(name, exists);
     else if (part === 'claims') this.#noteClaim(file, exists);
     else if (part === 'workers') this.#noteWorker(toWorkerId(name), isAlive ? file : null);
@@ -360,19 +357,18 @@ export class Dispatcher {
   #claim({ id, unchanged }: KnownWorker, jobs: readonly string[]): void {
     const { path } = this.#work;
     for (const name of jobs) this.#count(name, id);
-    const { bodies, compares = [] } = this.#fresh.take(jobs) ?? {};
-    const ifTrue = [create(toQueuePath(path, 'claims', `${id}~`), formatClaim({ jobs, bodies }))];
+    const ifTrue = [create(toQueuePath(path, 'claims', `${id}~`), formatClaim({ jobs }))];
     const onAnswer = (isWritten: boolean): void => {
       this.#unansweredClaimCount--;
       if (isWritten) return;
-      // The watch will show what has become of the worker. With bodies, a job may be the cause instead.
-      const worker = bodies === undefined ? this.#workers.get(id) : undefined;
+      // The watch will show what has become of the worker.
+      const worker = this.#workers.get(id);
       if (worker?.unchanged === unchanged) this.#workers.set(id, { ...worker, concurrency: 0 });
       for (const name of jobs) this.#release(name);
     };
     this.#unansweredClaimCount++;
     this.#batcher
-      .write({ compares: [unchanged, ...compares], ifTrue })
+      .write({ compares: [unchanged], ifTrue })
       .then((results) => this.#post(() => onAnswer(results !== null)), this.#fail);
   }
 

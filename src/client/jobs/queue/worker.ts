@@ -8,12 +8,12 @@ import {
   SerialQueue,
   waitForAbort,
 } from '../../../io/async/index.ts';
-import { del, type Event, type FileContent, put } from '../../data/index.ts';
+import { del, put } from '../../data/index.ts';
 import { mayBeReissued, QueueEntry } from '../../locks/index.ts';
 import { isOutage } from '../../transport/index.ts';
 import { describeFailure } from '../describe-failure.ts';
 import { type Setback, toSetback } from '../runner.ts';
-import { findCopiedJobs, type KnownClaim, Ledger, markStarted, readClaimedJobs, toKnownClaim } from './claims.ts';
+import { type KnownClaim, Ledger, markStarted, readClaimedJobs, toKnownClaim } from './claims.ts';
 import {
   type Ending,
   endAsDone,
@@ -124,7 +124,7 @@ export class Worker {
         if (event.kind === 'delete') this.#stopRuns(event.path);
         // Any later write is an update by this worker, or by the dispatcher after its loss.
         else if (Number(event.path.slice(-16)) === event.revision)
-          this.#accept(event);
+          this.#accept(toKnownClaim(event));
       }
   }
 
@@ -138,18 +138,14 @@ export class Worker {
   }
 
   /** A suspect waits for all earlier claims, and all later ones wait for it. */
-  #accept(event: Event): void {
-    const claim = toKnownClaim(event);
+  #accept(claim: KnownClaim): void {
     const runs = new Set<JobRun>();
     const isAlone = claim.jobs.some((name) => parseReadyName(name)?.isSuspect);
-    const serving = isAlone
-      ? this.#serveAlone(claim, runs)
-      : (this.#lastSuspect?.then(() => this.#serve(claim, runs)) ??
-        this.#serve(claim, runs, findCopiedJobs(event.text())));
-    const served: Promise<void> = serving.catch(this.fail).finally(() => {
-      this.#open.delete(claim.path);
-      if (this.#lastSuspect === served) this.#lastSuspect = null;
-    });
+    const served = (
+      isAlone ? this.#serveAlone(claim, runs) : this.#serve(claim, runs, this.#lastSuspect)
+    )
+      .catch(this.fail)
+      .finally(() => this.#open.delete(claim.path));
     this.#open.set(claim.path, { runs, served });
     if (isAlone) this.#lastSuspect = served;
   }
@@ -163,17 +159,13 @@ export class Worker {
     suspectTurnsByClient.set(holders, turns);
     await turns.run(async () => {
       if (!this.leaving.aborted && (await this.#persist(() => markStarted(this.#work, claim))))
-        await this.#serve(claim, runs);
+        await this.#serve(claim, runs, null);
     });
   }
 
-  async #serve(
-    claim: KnownClaim,
-    runs: Set<JobRun>,
-    copies: Map<string, FileContent> | null = null,
-  ): Promise<void> {
-    // Even with copies, no function starts before `#accept` has registered the claim.
-    const files = await (copies ?? this.#persist(() => readClaimedJobs(this.#work, claim)));
+  async #serve(claim: KnownClaim, runs: Set<JobRun>, earlier: Promise<void> | null): Promise<void> {
+    if (earlier !== null) await earlier;
+    const files = await this.#persist(() => readClaimedJobs(this.#work, claim));
     const serveJob = async (name: string): Promise<void> => {
       this.#checkLease();
       // `#leave` hands it back.

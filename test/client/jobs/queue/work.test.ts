@@ -48,32 +48,6 @@ describe('delivery', () => {
     expect([scene.runs.length, claims.length]).toEqual([1200, 1200 / 48]);
   });
 
-  it('starts a lone job without reading it, and gives it a guard that holds', async () => {
-    const data = 'é\n"\ud800';
-    scene.work(({ guard }, { client }) => client.set('/result', '', { guard }));
-    await scene.settle();
-    const countReads = () => scene.world.of('get').length + scene.world.of('walk').length;
-    const before = countReads();
-    await scene.queue.add(data);
-    await scene.settle();
-    expect([scene.runs, countReads() - before, scene.leftovers]).toEqual([[data], 0, []]);
-  });
-
-  it('does not start a job that was deleted just before its claim', async () => {
-    scene.work();
-    await scene.settle();
-    scene.world.nodes[0].fate = () => {
-      const [job] = scene.files('ready');
-      if (job?.text.includes('deleted')) scene.world.cluster.delete(job.path);
-      return 'answer';
-    };
-    await scene.queue.add('deleted');
-    await scene.settle();
-    await scene.queue.add('kept');
-    await scene.settle();
-    expect([scene.runs, scene.leftovers]).toEqual([['kept'], []]);
-  });
-
   it.each([1, 20])(
     'takes three entries for a job, and none while idle, with %i workers',
     async (count) => {
