@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { getErrorCode, limits } from '../../base/index.ts';
+import { ClusterError, getErrorCode, limits } from '../../base/index.ts';
 import { type Batcher, type Compare, type Namespace, put, when } from '../index.ts';
 import { createBatcher, openDirectory, report, toPath } from './directory.ts';
 import {
@@ -101,6 +101,13 @@ const goneError = (): Error =>
   Object.assign(new Error('The session was destroyed or replaced; save it under a new id'), {
     code: 'ENOENT',
   });
+
+const oversizedError = (body: string, cause: unknown): Error =>
+  new ClusterError(
+    'ERR_TOO_LARGE',
+    `Cannot save the session: it has ${Buffer.byteLength(body)} bytes, and the limit is about ${limits.valueBytesMax}; store large data elsewhere`,
+    { cause },
+  );
 
 type ExpressSession = { cookie: object };
 type ExpressRequest = { sessionID?: string; session?: ExpressSession };
@@ -249,10 +256,13 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
     // An extension must not write old data over another request's change, which has extended the session anyway.
     const compares = isUnchanged ? [when.changed(path, '=', origin.revision)] : listCompares();
     const ttlMs = toTtlMs(isUnchanged ? lifeMs + getMarginMs(lifeMs) : lifeMs);
-    const ifTrue = [put(path, formatBody(id, session), { ttlMs })] as const;
+    const body = formatBody(id, session);
+    const ifTrue = [put(path, body, { ttlMs })] as const;
     const endMs = Date.now() + ttlMs;
     if (origin !== null && !isUnchanged) origin.fingerprint = null;
-    const results = await this.#batcher.write({ compares, ifTrue });
+    const results = await this.#batcher.write({ compares, ifTrue }).catch((error: unknown) => {
+      throw getErrorCode(error) === 'ERR_TOO_LARGE' ? oversizedError(body, error) : error;
+    });
     if (results === null) return isUnchanged;
     const written = { path, revision: results[0].revision, endMs, fingerprint: current };
     if (origin === null) attach(session, new Hidden(written));

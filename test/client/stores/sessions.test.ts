@@ -179,6 +179,19 @@ describe('the methods', () => {
     await expect(store.set('b', { n: 1n })).rejects.toThrow(TypeError);
   });
 
+  test('name an oversized session in their error, and save its neighbours', async () => {
+    const store = open('/oversized');
+    await store.set('a', { user: 'ada' });
+    const [large, small] = await Promise.allSettled([
+      store.set('a', { text: 'é'.repeat(600_000) }),
+      store.set('b', { user: 'bob' }),
+    ]);
+    expect(large.reason).toMatchObject({ code: 'ERR_TOO_LARGE', effect: 'none' });
+    expect(large.reason.message).toMatch(/^Cannot save the session: it has 12000\d\d bytes/);
+    expect(small.status).toBe('fulfilled');
+    expect([(await store.get('a')).user, (await store.get('b')).user]).toEqual(['ada', 'bob']);
+  });
+
   test('need a client and a valid directory', () => {
     expect(() => sessionStore(Promise.resolve(stage.client), '/a')).toThrow('await connect()');
     expect(() => sessionStore(stage.client, '/sessions/')).toThrow('empty name');
