@@ -65,6 +65,8 @@ export type BulkOperation = {
   readonly stepCount?: number;
   /** If given, a step that conflicts with another client's write is skipped and reported here. */
   readonly onConflict?: ConflictListener;
+  /** Asked before `onConflict`. If another client has made the same change, the steps that depend on it proceed. */
+  readonly isDone?: (path: string) => Promise<boolean>;
   /** Receives each file that is not written, because it has expired. */
   readonly onExpired?: (path: string) => Promise<void>;
   /** Files that the caller leaves out. With `onConflict`, a step that depends on one is skipped too. */
@@ -89,6 +91,7 @@ export async function applySteps(
   {
     name,
     onConflict,
+    isDone,
     onExpired,
     resumeAdvice,
     stepCount,
@@ -123,7 +126,11 @@ export async function applySteps(
         notify?.(`warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
       }
       if (onConflict)
-        await applySkippingConflicts(apply, batch.steps, skippedPaths, onConflict, reportDone);
+        await applySkippingConflicts(apply, batch.steps, skippedPaths, {
+          isDone,
+          onConflict,
+          onDone: reportDone,
+        });
       else {
         await apply(batch.steps);
         reportDone(batch.steps);
@@ -154,12 +161,15 @@ const conflictCodes: readonly ErrorCode[] = [
 
 type BatchWriter = (steps: readonly FileChangeStep[]) => Promise<void>;
 
+type SkipListeners = Required<Pick<BulkOperation, 'onConflict' | 'onDone'>> & {
+  readonly isDone: BulkOperation['isDone'];
+};
+
 async function applySkippingConflicts(
   apply: BatchWriter,
   steps: readonly FileChangeStep[],
   skippedPaths: Set<string>,
-  onConflict: ConflictListener,
-  onDone: (steps: readonly FileChangeStep[]) => void,
+  { isDone, onConflict, onDone }: SkipListeners,
 ): Promise<void> {
   const isDependent = ({ dependsOn }: FileChangeStep): boolean =>
     dependsOn !== undefined && skippedPaths.has(dependsOn);
@@ -171,8 +181,10 @@ async function applySkippingConflicts(
         continue;
       }
       const path = (items[0]?.write ?? items[0]?.remove)?.path ?? '';
-      skippedPaths.add(path);
-      await onConflict(path, hasDependent);
+      if (!(await isDone?.(path))) {
+        skippedPaths.add(path);
+        await onConflict(path, hasDependent);
+      }
     }
     onDone(items);
   }

@@ -82,12 +82,20 @@ export class UndoExecution {
       await onSkipped?.(path, reason);
     };
     const steps = await this.#listUnwrittenSteps(client);
+    const fileByPath = new Map<string, PlannedChange>(steps.map(({ file }) => [file.path, file]));
+    const isDone = async (path: string): Promise<boolean> => {
+      const file = fileByPath.get(path);
+      if (file === undefined || !(await this.#isUndone(client, file))) return false;
+      this.#record(path, 'alreadyUndone');
+      return true;
+    };
     this.#hasWritten = true;
     await applySteps(client, plan.readSteps(steps), {
       ...options,
       name,
       stepCount: steps.length,
       excludedPaths: this.listPaths('excluded', 'conflict'),
+      isDone,
       onConflict: (path, isDependent) => skip(path, isDependent ? 'lastCopy' : 'conflict'),
       onExpired: (path) => skip(path, 'expired'),
       onDone: (done) => {
