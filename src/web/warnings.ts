@@ -50,7 +50,7 @@ export function selectBanner({
         ? 'No data has been loaded yet.'
         : `Showing revision ${formatNumber(latestRevision)}, as of ${formatTimeAgo(nowMs - heardAtMs)}, ${formatDuration(nowMs - heardAtMs)} ago.`;
     const cause = link.isSocketBlocked
-      ? 'It responds, but its WebSocket does not open. A proxy must pass on the headers Upgrade and Connection. Without a proxy, the node may have too many connections. '
+      ? 'It responds, but its WebSocket does not open. A proxy must pass on the headers Host, Upgrade and Connection. Without a proxy, the node may have too many connections. '
       : '';
     return {
       tone: 'bad',

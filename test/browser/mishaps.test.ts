@@ -239,7 +239,7 @@ describe.runIf(hasBrowser)('the page', () => {
         recipe.replaceAll(/.*(Upgrade|Connection).*/g, ''),
       );
       await page.waitForSelector(
-        '.banner:has-text("must pass on the headers Upgrade and Connection")',
+        '.banner:has-text("must pass on the headers Host, Upgrade and Connection")',
       );
     });
   });
