@@ -20,7 +20,12 @@ import {
   type ListenerTls,
   type Metrics,
 } from '../api/listeners/index.ts';
-import { type Environment, getTimeoutScale, type NodeClientOptions } from '../lifecycle/index.ts';
+import {
+  type Environment,
+  getPeerIdleMs,
+  getTimeoutScale,
+  type NodeClientOptions,
+} from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import { createHostNetwork, getLookupAllowanceMs } from './host-network.ts';
@@ -88,13 +93,7 @@ export function createSystemEnvironment(
         getLookupAllowanceMs,
         listRoutes: (address) => peers.listRoutes(address, 'peer'),
         explainPause: peers.explainPause,
-        // A lost link starts an election early, so a silent one must outlast the election timeout.
-        ...(timing && {
-          peerIdleMs: Math.max(
-            limits.peerIdleMs,
-            (timing.electionTimeoutTicks * timing.tickMs) / 2,
-          ),
-        }),
+        peerIdleMs: getPeerIdleMs(timing),
       });
       return transport;
     },

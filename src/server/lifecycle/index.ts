@@ -33,7 +33,7 @@
 // one voter (E3). A node that was removed or lost acknowledged data rejoins under a new id.
 // After a removal through the etcd API, it exits instead.
 
-export { getTimeoutScale } from '../node/index.ts';
+export { getPeerIdleMs, getTimeoutScale } from '../node/index.ts';
 export type { Announcement } from './bootstrap/announcer.ts';
 export { Announcer } from './bootstrap/announcer.ts';
 export type { BootstrapCandidate, BootstrapClaim } from './bootstrap/claim.ts';

@@ -18,7 +18,7 @@ export type { ClientNode } from './client-node.ts';
 export type { NodeCounts } from './counters.ts';
 export { Node, type NodeHandle } from './node.ts';
 export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
-export { defaultNodeOptions, defaultTiming, getTimeoutScale } from './options.ts';
+export { defaultNodeOptions, defaultTiming, getPeerIdleMs, getTimeoutScale } from './options.ts';
 export type { FeedChunk, FeedPosition, LogFeed } from './reads/feed.ts';
 export { type Lane, runScan, Scheduler, Slice, type Task } from './reads/scheduler.ts';
 export { Replica, type SourceStatus, type Upstream } from './replica.ts';

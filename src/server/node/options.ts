@@ -55,6 +55,10 @@ export const defaultTiming: Timing = {
 export const getTimeoutScale = ({ electionTimeoutTicks, tickMs }: Timing = defaultTiming): number =>
   Math.ceil((electionTimeoutTicks * tickMs) / 1000);
 
+/** Returns the interval of a link's pings. A lost link starts an election early, so a silent one must outlast the election timeout. */
+export const getPeerIdleMs = ({ electionTimeoutTicks, tickMs }: Timing = defaultTiming): number =>
+  Math.max(limits.peerIdleMs, (electionTimeoutTicks * tickMs) / 2);
+
 export type NodeOptions = {
   readonly id: NodeId;
   /** The cluster's name. A node joins only a cluster with this name. */

@@ -1,12 +1,11 @@
 import { limits, type NodeId } from '../../../base/index.ts';
 import type { StartsReport } from '../../../protocol/index.ts';
 
-/** For how long a link to a machine that has disappeared can still look alive. */
-const staleLinkMs = (limits.peerIdleIntervalsMax + 1) * limits.peerIdleMs + limits.peerRedialMsMax;
-
 /** Detects that another process runs under this node's id, from a copy of its data directory. */
 export class DuplicateIdDetector {
   readonly #awakeMs: () => number;
+  /** For how long a link to a machine that has disappeared can still look alive. */
+  readonly #staleLinkMs: number;
   /**
    * The peers that have reported another node with this node's id, or are that node, with the times
    * of their first and last report.
@@ -21,7 +20,8 @@ export class DuplicateIdDetector {
    */
   #unconfirmedDuplicate: { readonly nonce: string; readonly mustYieldId: boolean } | null = null;
 
-  constructor(awakeMs: () => number) {
+  constructor(awakeMs: () => number, peerIdleMs: number) {
+    this.#staleLinkMs = (limits.peerIdleIntervalsMax + 1) * peerIdleMs + limits.peerRedialMsMax;
     this.#awakeMs = awakeMs;
   }
 
@@ -29,10 +29,12 @@ export class DuplicateIdDetector {
   get finding(): 'certain' | 'suspected' | null {
     if (this.#sightings.size === 0) return null;
     const sightings = [...this.#sightings.values()];
-    if (sightings.some((one) => one.lastSeenAtMs - one.firstSeenAtMs >= staleLinkMs))
+    if (sightings.some((one) => one.lastSeenAtMs - one.firstSeenAtMs >= this.#staleLinkMs))
       return 'certain';
     const nowMs = this.#awakeMs();
-    return sightings.some((one) => nowMs - one.lastSeenAtMs < staleLinkMs) ? 'suspected' : null;
+    return sightings.some((one) => nowMs - one.lastSeenAtMs < this.#staleLinkMs)
+      ? 'suspected'
+      : null;
   }
 
   setUnconfirmedDuplicate(nonce: string, mustYieldId: boolean): void {

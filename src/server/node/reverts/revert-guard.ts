@@ -18,6 +18,7 @@ import {
   type StartsReport,
 } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
+import { getPeerIdleMs } from '../options.ts';
 import { BootHistory } from './boot-history.ts';
 import { lacksStart, mergeStarts, ranLast } from './compare-starts.ts';
 import { type Conflict, type Decision, decide, type Handshake } from './decide.ts';
@@ -43,7 +44,10 @@ export class RevertGuard {
     this.#deps = deps;
     this.#reverts = new RevertTracker(deps, store);
     this.#starts = new BootHistory(store, (error) => deps.owner.onFatalError(error));
-    this.#duplicates = new DuplicateIdDetector(() => deps.awakeMs());
+    this.#duplicates = new DuplicateIdDetector(
+      () => deps.awakeMs(),
+      getPeerIdleMs(deps.options.timing),
+    );
     this.#peers = new PeerReports(deps);
     const isAlone = this.#peers.listOthers(deps.raft.membership).length === 0;
     const mustWait = hasPast && (!isAlone || deps.options.wasStartedWithPeers === true);
