@@ -42,6 +42,7 @@ export const skipReasons = {
   unknownWriter: 'has or had a TTL, and the backup does not show who changed it',
   oldNode: 'has or had a lease or a TTL, and the node is too old to say which',
   changedLater: 'was changed again later',
+  movedAgain: 'was moved again later; undo that move first',
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',
   job: 'was recorded by a job, which would repeat its work',

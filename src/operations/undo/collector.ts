@@ -6,6 +6,7 @@ import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/inde
 import { walkResuming } from '../files/listing.ts';
 import type { BusyGap } from '../history/retained-history.ts';
 import { JobRecords } from './job-records.ts';
+import { MoveChains } from './move-chains.ts';
 import { OperatorWrites } from './operator-writes.ts';
 import { checkFileCount, type FilePlan, type PastFile, type PlannedChange } from './plan.ts';
 import { isClaim, type Selection } from './selection.ts';
@@ -28,6 +29,7 @@ export class FileCollector {
   readonly #matches: ((record: WriteRecord) => boolean) | null;
   readonly #show: ProgressReporter;
   readonly #fileByPath = new Map<string, CollectedFile>();
+  readonly #moveChains = new MoveChains();
   #busyGapByPath = new Map<string, BusyGap>();
 
   constructor(
@@ -51,6 +53,7 @@ export class FileCollector {
     const known = this.#fileByPath.get(path)?.file;
     if (known === undefined && this.#matches?.(record) === false) return;
     if (known === undefined || this.#matches === null) this.#plan.queueMoves.follow(record);
+    if (this.#matches !== null) this.#moveChains.follow(record, known === undefined);
     await this.#jobRecords.follow(record, readPrevious);
     const storePrevious = async (): Promise<PastFile | null> =>
       previous && this.#plan.storeVersion(previous, await readPrevious());
@@ -107,9 +110,13 @@ export class FileCollector {
         );
         const lacksPast = this.#lacksPast(file, after, past === null && current === null);
         const isChangedLater = this.#matches !== null && file.isChangedLater(current);
+        if (!isChangedLater) this.#moveChains.forget(file.path);
+        const wouldDuplicate = !isChangedLater && this.#moveChains.hasMovedAgain(file.path);
         const jobRecord = await this.#jobRecords.protect(client, planned, lacksPast);
         if (jobRecord !== null) plan.add(jobRecord, isChangedLater);
         else if (lacksPast) this.#skipBusy(planned);
+        else if (wouldDuplicate && current === null && !plan.options.isForced)
+          plan.skip(planned, 'movedAgain');
         else if (this.#matches !== null) plan.add(planned, isChangedLater);
         else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
           if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');

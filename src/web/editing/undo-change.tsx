@@ -49,6 +49,7 @@ function describeRemainder(run: UndoRun): string[] {
     laterCount + run.execution.listPaths('conflict').length > 0 ? ['--allow', 'later-writes'] : [];
   return [
     describeSkips('changedLater', 'changed again later'),
+    describeSkips('movedAgain', 'moved again later; undo that move first'),
     describeSkips('leased', 'a file with a lease or TTL may be a lock'),
     describeSkips('program', 'a file with a TTL that a program has written or deleted'),
     describe(

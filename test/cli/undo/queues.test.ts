@@ -120,6 +120,16 @@ it.each(['', '-new'])(
   },
 );
 
+it('advises to move a queue back, which an undo would not do', async () => {
+  const remedy = `mv -T ${shop}-new ${shop}`;
+  await client().deleteTree(`${shop}/hooks/.queue/workers`);
+  expect((await run(`mv ${shop} ${shop}-new`)).errors).toMatch(
+    new RegExp(`run: doozer .*${remedy}\n`),
+  );
+  await run(remedy);
+  expect(await queue.list('ready')).toEqual([accepted]);
+});
+
 it('returns a job that was moved out of all queues', async () => {
   await run(`mv ${accepted} ${shop}/saved`);
   expect((await run('undo --last --yes')).status).toBe(0);

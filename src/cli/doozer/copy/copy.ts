@@ -1,5 +1,6 @@
 // Commands that copy and move files within the tree: `cp` and `mv`.
 
+import { locateQueueFile } from '../../../core/paths/index.ts';
 import {
   directoryPrefix,
   formatFileCount,
@@ -86,9 +87,11 @@ async function transfer(
     true,
   );
   await checkWithPrograms(context, plan.offered, plan.readOffered);
+  const needsMoveBack =
+    leasedPaths.length > 0 || sourcePaths.some((path) => locateQueueFile(path) !== null);
   const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0
-      ? { moved: { source, target, hasLeases: leasedPaths.length > 0 } }
+      ? { moved: { source, target, needsMoveBack } }
       : {
           ...(isMove &&
             (isDirectory

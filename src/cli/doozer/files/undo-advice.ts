@@ -15,7 +15,8 @@ export type IntendedChange = {
   readonly moved?: {
     readonly source: string;
     readonly target: string;
-    readonly hasLeases: boolean;
+    /** An undo would not return a queue's jobs, files with a lease, or those with a TTL that programs write meanwhile. */
+    readonly needsMoveBack: boolean;
   };
 };
 
@@ -37,15 +38,14 @@ export async function withUndo<T>(
   const client = await context.connect();
   const revision = await client.revision();
   const id = must(client.admin.getChangeId(), 'a connected command has a change id');
-  // An undo would not move back the files with a lease, nor those with a TTL that programs write meanwhile.
-  const words = moved?.hasLeases
+  const words = moved?.needsMoveBack
     ? listWordsOfMove(moved)
     : ['undo', ...addScopes(context, change), '--change', id];
   const command = formatDoozerCommand(context, ...words);
   const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();
   const result = await work(printUndo);
-  if (moved?.hasLeases) return result;
+  if (moved?.needsMoveBack) return result;
   // The change has succeeded, so a failure of this check must not fail the command.
   const isRetained = await reachesBackTo(client, revision).catch((error: unknown) => {
     if (error instanceof ClusterError) return true;

@@ -25,6 +25,7 @@ const shortenedSkips = [
   ['supervisor', 'of "doozer run"'],
   ['job', 'records of jobs'],
   ['movedQueue', 'of a moved queue'],
+  ['movedAgain', 'that were moved again'],
   ['createdLater', 'that did not exist yet'],
   ['historyGap', 'counters'],
   ['busyFile', 'busy files'],

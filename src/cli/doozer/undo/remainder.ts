@@ -69,6 +69,8 @@ function listAdvice(
       'only a backup has the earlier values of counters; name one with --backup',
     plan.listSkipped('busyFile').length > 0 &&
       'only a backup has the dropped versions of busy files; name one with --backup, and use --to',
+    plan.listSkipped('movedAgain').length > 0 &&
+      'a file that was moved again would exist twice; undo that move first',
     records.length > 0 &&
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
     jobs.length > 0 && adviseOnJobs(commands, jobs),
