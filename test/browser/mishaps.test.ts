@@ -128,6 +128,16 @@ describe.runIf(hasBrowser)('the page', () => {
     ]);
   });
 
+  test('does not copy a file back that was renamed again', async () => {
+    await site.client.set('/twice/a', 'only copy');
+    await move('/twice/a', '/twice/b', false);
+    await move('/twice/b', '/twice/c', false);
+    const page = await site.openShared('/twice/a/');
+    await page.click('.history li:has-text("to /twice/b") > button:text-is("Move back")');
+    await waitForNotice(page, 'moved again later; undo that move first');
+    expect(await site.client.list('/twice').toArray()).toEqual(['c']);
+  });
+
   test('warns once about the last copy of a moved file', async () => {
     await site.client.set('/last/old', 'only copy');
     await move('/last/old', '/last/new', false);
