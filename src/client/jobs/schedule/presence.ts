@@ -9,7 +9,7 @@ import {
   recentProcessSuffix,
   triggerSuffix,
 } from '../../../core/locks/index.ts';
-import { forwardAbort, pause } from '../../../io/async/index.ts';
+import { forwardAbort, pause, waitForAbort } from '../../../io/async/index.ts';
 import { del, type KnownFile, put, streamChanges, when } from '../../data/index.ts';
 import { childPath } from '../../locks/index.ts';
 import { isOutage, isShortage, isTemporary, retryDelayMs } from '../../transport/index.ts';
@@ -46,6 +46,7 @@ export class Presence {
   /** The files of those processes, including this one. */
   readonly #peerPaths = new Set<string>();
   #peersChanged: AbortController | null = null;
+  readonly #firstAttempt = Promise.withResolvers<boolean>();
 
   /** Starts to announce the process. The caller must call `leave`. */
   constructor(runner: Runner, times: string) {
@@ -58,6 +59,17 @@ export class Presence {
     this.#serial = serial;
     if (runner.options.signal?.aborted || runner.deps.drainSignal.aborted) return;
     void this.#maintain(processLeases.scheduleCount <= limits.watchedSchedulesMax);
+  }
+
+  /** True for the first schedule of its client. */
+  get isFirst(): boolean {
+    return this.#serial === 1;
+  }
+
+  /** Resolves with true if the first announcement succeeds, and with false if it fails or the job stops. */
+  awaitFirstAttempt(): Promise<boolean> {
+    const stopping = waitForAbort(this.#runner.stopped).then(() => false);
+    return Promise.race([this.#firstAttempt.promise, stopping]);
   }
 
   /** Aborted while a manual run is requested. */
@@ -135,6 +147,7 @@ export class Presence {
         failures = 0;
         await pause(clock, returnMs, signal);
       } catch (error) {
+        this.#firstAttempt.resolve(false);
         await pause(
           clock,
           retryDelayMs(failures, prng, isTemporary(error) ? 'outage' : 'failure'),
@@ -168,6 +181,7 @@ export class Presence {
         put(recent, processName, { lease: recentId }),
       ],
     });
+    this.#firstAttempt.resolve(true);
     const ended = new AbortController();
     for (const cause of [this.#left.signal, lease.lost]) forwardAbort(ended, cause);
     const { signal } = ended;

@@ -67,8 +67,9 @@ export async function schedule(
 
   try {
     await file.runJob(async () => {
+      const needsCheck = await needsCheckingTurn(job);
       const admitNext = await deps.processLeases.admitTurn(runner.stopped);
-      await sleep(job, await look(job, admitNext).finally(admitNext));
+      await sleep(job, await look(job, needsCheck, admitNext).finally(admitNext));
       return null;
     });
   } finally {
@@ -77,6 +78,13 @@ export async function schedule(
     await presence.leave();
   }
 }
+
+/**
+ * A turn under the lock checks the permissions and the clocks. A client takes one for its first schedule. For the
+ * others the announcement shows the permission, or a fleet would take each lock in each process when it starts.
+ */
+const needsCheckingTurn = async ({ presence, turnMs }: Schedule): Promise<boolean> =>
+  turnMs === null && (presence.isFirst || !(await presence.awaitFirstAttempt()));
 
 /** Returns early for a manual run. */
 async function sleep(job: Schedule, wake: Wake): Promise<void> {
@@ -114,10 +122,9 @@ async function standBy(job: Schedule, ms: number): Promise<void> {
 }
 
 /** Does what the record calls for. It calls `admitNext` before it waits for a function or another process. */
-async function look(job: Schedule, admitNext: () => void): Promise<Wake> {
+async function look(job: Schedule, needsCheck: boolean, admitNext: () => void): Promise<Wake> {
   const { file, presence, runner } = job;
-  // The first turn checks the permissions and the clocks.
-  const needsLock = job.turnMs === null || file.hasUnrecordedRun || presence.requested.aborted;
+  const needsLock = needsCheck || file.hasUnrecordedRun || presence.requested.aborted;
   // An outdated copy can only show a time as not done, which the read under the lock corrects.
   const seen = needsLock
     ? null

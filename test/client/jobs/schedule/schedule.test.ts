@@ -445,6 +445,41 @@ describe('several processes', () => {
   });
 });
 
+describe('a process that finds its schedules recorded', () => {
+  const startAll = () => {
+    const client = world.client({}, ++seed, { calendar: world.calendar(0) });
+    const task = (i) => () => runs.push(i);
+    return [0, 1, 2, 3].map((i) =>
+      outcomeOf(client.schedule(`/jobs/${i}`, '10 * * * * *', task(i))),
+    );
+  };
+
+  it('takes only the lock of its first one, and runs the others all the same', async () => {
+    const first = world.client({}, ++seed);
+    for (const i of [0, 1, 2, 3]) void first.schedule(`/jobs/${i}`, '10 * * * * *', () => {});
+    await advanceTo(1);
+    void first.close();
+    await advanceTo(2);
+    const lockCount = world.of('enqueue').length;
+    startAll();
+    await advanceTo(9);
+    expect(world.of('enqueue').length - lockCount).toBe(1);
+    await advanceTo(12);
+    expect([runs.toSorted(), warnings]).toEqual([[0, 1, 2, 3], []]);
+  });
+
+  it('rejects at its start for one that it may not write', async () => {
+    startAll();
+    await advanceTo(1);
+    const isWrite = ({ kind }) => kind === 'enqueue' || kind === 'transact';
+    world.nodes[0].refuse = (request) =>
+      isWrite(request) && JSON.stringify(request).includes('/jobs/2') ? 'ERR_ACCESS_DENIED' : null;
+    const results = startAll();
+    await advanceTo(2);
+    expect(results[2].of()).toMatchObject({ code: 'ERR_ACCESS_DENIED' });
+  });
+});
+
 it('runs on the reserve of locks while no other lease is granted', async () => {
   start('a');
   await advanceTo(1);

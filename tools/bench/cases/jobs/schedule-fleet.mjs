@@ -10,6 +10,8 @@ import { startCluster } from '../../systems/start.mjs';
 const windowMs = 10_000;
 /** The measurement starts this long before a due time. */
 const leadMs = 300;
+/** A fleet that has not settled by then is measured all the same. */
+const startMsMax = 90_000;
 
 export const scheduleFleetCases = [
   ['schedules-2', 2, 10, 'every 10 s, in 2 processes'],
@@ -26,6 +28,7 @@ export const scheduleFleetCases = [
     { key: 'runsPerS', unit: '/s' },
     { key: 'lateMs', unit: 'ms' },
     { key: 'leases', unit: 'x' },
+    { key: 'startMs', unit: 'ms' },
   ],
   open: async (stage) => ({ round: () => measure(stage, processCount, seconds), close: () => {} }),
 }));
@@ -38,11 +41,16 @@ async function measure(stage, processCount, seconds) {
   const client = stack.use(await connectTo(...cluster.addresses));
   const fleet = [];
   stack.defer(() => Promise.all(fleet.map((one) => one.kill())));
+  const startedMs = Date.now();
+  const hasRecords = async () =>
+    (await client.walk('/jobs/*/.schedule').toArray()).length === count;
   for (let i = 0; i < processCount; i++) {
     const address = cluster.addresses[i % cluster.addresses.length];
     fleet.push(
       await startHelper('jobs/schedule-fleet', [count, `*/${seconds} * * * * *`, address], env),
     );
+    // The others start as in a deployment, which finds the records.
+    if (i === 0) await poll('the records', hasRecords, { everyMs: 500 });
   }
   const takeRuns = async () => {
     const all = await Promise.all(fleet.map(ask));
@@ -57,17 +65,16 @@ async function measure(stage, processCount, seconds) {
     ...(await takeRuns()),
   });
 
-  await takeRuns();
-  // A fleet that cannot keep up is measured all the same.
-  const warmUntilMs = Date.now() + 2 * windowMs;
-  let warmCount = 0;
-  const isWarm = async () => {
-    warmCount += (await takeRuns()).runCount;
-    return warmCount >= 2 * count || Date.now() > warmUntilMs;
-  };
-  await poll('two runs of each schedule', isWarm, { everyMs: 500 });
-  await pause(windowMs - ((Date.now() + leadMs) % windowMs));
-  const before = await read();
+  const readAtNextWindow = () => pause(windowMs - ((Date.now() + leadMs) % windowMs)).then(read);
+  // The fleet has settled once every schedule has run in a window, with about as many entries as in the one before.
+  let before = await readAtNextWindow();
+  for (let previousEntries = 0; before.atMs - startedMs < startMsMax;) {
+    const { index } = before;
+    before = await readAtNextWindow();
+    const entries = before.index - index;
+    if (before.runCount >= count && Math.abs(entries - previousEntries) <= 0.2 * entries) break;
+    previousEntries = entries;
+  }
   await pause(leadMs + 700);
   const leases = (await client.admin.leases()).length;
   await pause(Math.max(0, before.atMs + windowMs - Date.now()));
@@ -80,6 +87,7 @@ async function measure(stage, processCount, seconds) {
     runsPerS: (1000 * after.runCount) / (after.atMs - before.atMs),
     lateMs: after.lateMs,
     leases,
+    startMs: before.atMs - startedMs,
   };
 }
 
