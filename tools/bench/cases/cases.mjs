@@ -8,7 +8,7 @@ import { kubernetesCases } from './etcd/kubernetes.mjs';
 import { smallKeyCases } from './etcd/small-keys.mjs';
 import { expiringCases } from './expiring.mjs';
 import { failoverCases } from './failover.mjs';
-import { featureCases } from './features.ts';
+import { featureCases } from './features/features.ts';
 import { gatewayCases } from './gateway.mjs';
 import { growthCases } from './growth.mjs';
 import { httpWatchesCase } from './http-watches.mjs';

@@ -1,27 +1,8 @@
-// Each feature through each interface, relative to its nearest plain operation. A figure is the CPU time of the client and
-// the node together. The two sizes show whether a cost grows faster than the job.
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+// Files, locks and configuration.
 import { z } from 'zod';
-import { type Client, put, when } from '../../../src/client/connect/index.ts';
-import { readCpuMs } from '../kernel.mjs';
-import { connectTo, nodeEnv } from '../nodes.mjs';
-import { start } from '../processes.mjs';
-import { startCluster } from '../systems/start.mjs';
+import { put, when } from '../../../../src/client/connect/index.ts';
+import { command, each, httpPut, type Row, repeat, type Site, set } from './work.ts';
 
-type Site = {
-  readonly client: Client;
-  readonly size: number;
-  /** A directory for this measurement alone. */
-  readonly own: string;
-  readonly doozer: (line: string) => Promise<string>;
-  readonly http: (method: string, path: string, body?: string) => Promise<void>;
-};
-type Work = (site: Site) => Promise<unknown>;
-/** `prepare` is not measured. */
-type Row = { readonly feature: Work; readonly plain: Work; readonly prepare?: Work };
-
-const lanes = 16;
 const schema = z.object({
   plan: z.string(),
   perSecond: z.number().positive(),
@@ -32,26 +13,11 @@ const toDocument = (i: number): string =>
 const toTenantPath = (i: number): string =>
   `/tenants/t${((i * 2654435761) >>> 0).toString(36)}.yaml`;
 
-async function repeat(count: number, work: (i: number) => Promise<unknown>): Promise<void> {
-  let next = 0;
-  const run = async (): Promise<void> => {
-    while (next < count) await work(next++);
-  };
-  await Promise.all(Array.from({ length: lanes }, run));
+export async function storeTenants({ client, size }: Site): Promise<void> {
+  await client.set('/marker', 'value');
+  await repeat(size, (i) => client.set(toTenantPath(i), toDocument(i)));
 }
 
-/** Makes `size` calls, each with a path of its own. */
-const each =
-  (call: (site: Site, path: string) => Promise<unknown>): Work =>
-  (site) =>
-    repeat(site.size, (i) => call(site, `${site.own}/${i}`));
-const command =
-  (line: string): Work =>
-  ({ doozer, own }) =>
-    doozer(line.replaceAll('OWN', own));
-
-const set = each(({ client }, path) => client.set(path, 'value'));
-const httpPut = each(({ http }, path) => http('PUT', `/v1/tree${path}`, 'value'));
 const withLock = each(({ client }, path) => client.withLock(path, () => {}));
 const copyTenants = command('cp -r /tenants OWN/from');
 const readTenants = command('get --prefix /tenants/');
@@ -88,7 +54,7 @@ async function schedule({ client, own, size }: Site): Promise<void> {
   await Promise.all(all);
 }
 
-const rows: Readonly<Record<string, Row>> = {
+export const fileRows: Readonly<Record<string, Row>> = {
   'set with ttl': {
     plain: set,
     feature: each(({ client }, path) => client.set(path, 'value', { ifAbsent: true, ttl: '7d' })),
@@ -168,63 +134,3 @@ const rows: Readonly<Record<string, Row>> = {
     feature: command('locks OWN'),
   },
 };
-
-/** Includes the commands that have ended, in ticks of 10 ms. */
-function readOwnCpuMs(): number {
-  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ')[1]?.split(' ') ?? [];
-  const { system, user } = process.cpuUsage();
-  return (system + user) / 1000 + 10 * (Number(fields[13]) + Number(fields[14]));
-}
-
-export const featureCases = [400, 4000].map((size) => ({
-  name: `features-${size}`,
-  about: `each feature with ${size} calls or files, relative to its nearest plain operation`,
-  systems: ['doozer'],
-  metrics: Object.keys(rows).map((key) => ({ key, unit: 'x' })),
-  open: async (stage: Parameters<typeof startCluster>[0]) => {
-    const cluster = await startCluster(stage, { voters: 1 });
-    const [address] = cluster.addresses;
-    const client: Client = await connectTo(address);
-    const program = join(stage.contender.stand.doozerd, '..', 'doozer.js');
-    const doozer: Site['doozer'] = async (line) => {
-      const words = [program, '-a', address, ...line.split(' ')];
-      const { status, stderr, stdout } = await start(process.execPath, words, {
-        env: nodeEnv,
-      }).communicate('');
-      // `locks` exits with 1 for a job without workers.
-      if (status !== 0 && stderr !== '') throw new Error(`doozer ${line} failed: ${stderr}`);
-      return stdout;
-    };
-    const http: Site['http'] = async (method, path, body) => {
-      const response = await fetch(`http://${address}${path}`, { method, body: body ?? null });
-      const text = await response.text();
-      if (!response.ok) throw new Error(`${method} ${path} failed: ${text}`);
-    };
-    await client.set('/marker', 'value');
-    await repeat(size, (i) => client.set(toTenantPath(i), toDocument(i)));
-    let measurements = 0;
-
-    async function measureMs(work: Work, prepare?: Work): Promise<number> {
-      const site = { client, doozer, http, own: `/bench/${measurements++}`, size };
-      await prepare?.(site);
-      const read = (): number => readOwnCpuMs() + readCpuMs(cluster.pids());
-      const beforeMs = read();
-      await work(site);
-      const ms = read() - beforeMs;
-      await client.deleteTree(site.own);
-      return ms;
-    }
-
-    return {
-      round: async () => {
-        const taken: Record<string, unknown> = {};
-        for (const [name, { feature, plain, prepare }] of Object.entries(rows)) {
-          const [plainMs, featureMs] = [await measureMs(plain), await measureMs(feature, prepare)];
-          Object.assign(taken, { [name]: featureMs / plainMs, [`${name} ms`]: featureMs });
-        }
-        return taken;
-      },
-      close: () => client.close().then(cluster.end),
-    };
-  },
-}));
