@@ -5,7 +5,12 @@ import { type Compare, when } from '../index.ts';
 /** Where @fastify/session keeps the generation, which is the id that the application sees. */
 export const metadataKey = '__fastifySessionMetadata';
 
-type Cookie = { expires?: Date | string | null; originalMaxAge?: number | null };
+type Cookie = {
+  expires?: Date | string | null;
+  originalExpires?: unknown;
+  originalMaxAge?: number | null;
+  toJSON?(): Cookie;
+};
 export type Session = { cookie?: Cookie; [metadataKey]?: { generation?: string } };
 
 const ivBytes = 16;
@@ -57,9 +62,9 @@ export function whenLive(path: string, id: string, generation: string): Compare[
 
 /** Returns a text that differs if the session has changed, apart from the time that a rolling cookie gains. */
 export function fingerprint(session: Session): string {
-  const { expires, originalExpires, originalMaxAge, ...options } = JSON.parse(
-    JSON.stringify(session.cookie ?? {}),
-  );
+  const { cookie } = session;
+  const { expires, originalExpires, originalMaxAge, ...options } =
+    cookie?.toJSON?.() ?? cookie ?? {};
   // express-session derives the age from the clock, so it varies by a millisecond.
   const life = originalMaxAge ? Math.round(originalMaxAge / 1000) : expires;
   return JSON.stringify({ ...session, cookie: [life, options] });

@@ -44,6 +44,7 @@ export function sessionStore(client: Namespace, directory: string): SharedSessio
 
 /** What a request knows about the file of its session. It travels with the session, so that a save needs no second read. */
 type Origin = {
+  readonly id: string;
   readonly path: string;
   revision: number;
   endMs: number;
@@ -61,9 +62,9 @@ class Hidden {
     this.#origin = origin;
   }
   toJSON(): void {}
-  static find(session: object, path: string): Origin | null {
+  static find(session: object, id: string): Origin | null {
     const hidden: unknown = Reflect.get(session, originKey);
-    return hidden instanceof Hidden && hidden.#origin.path === path ? hidden.#origin : null;
+    return hidden instanceof Hidden && hidden.#origin.id === id ? hidden.#origin : null;
   }
 }
 
@@ -84,7 +85,7 @@ function getLifeMs({ cookie }: Session, origin: Origin | null): number {
   return Math.min((isAsLoaded && cookie.originalMaxAge) || expiresMs - Date.now(), limits.ttlMsMax);
 }
 
-/** An extension adds this time, so that the requests within it need no write. */
+/** Each save after the first adds this time, so that the requests within it need no write. */
 const getMarginMs = (lifeMs: number): number =>
   Math.min(Math.max(lifeMs / 20, limits.ttlMsMin), limits.storeSessionMarginMsMax);
 
@@ -204,6 +205,7 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
     if (cookie?.expires && cookie.originalMaxAge)
       cookie.expires = new Date(Date.now() + Math.min(leftMs, cookie.originalMaxAge)).toISOString();
     const origin = {
+      id,
       path,
       revision,
       endMs: nowMs + leftMs,
@@ -215,30 +217,29 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
   }
 
   async #set(id: string, session: Session): Promise<void> {
-    const path = toPath(id);
-    const origin = Hidden.find(session, path);
+    const origin = Hidden.find(session, id);
     // A request that overlaps a logout has done nothing wrong, so its save is dropped without an error.
     if (origin !== null)
-      await this.#save(id, session, origin, () => whenLive(path, id, getGeneration(id, session)));
-    else if (!(await this.#save(id, session, null, () => [when.value(path, '!=', '')])))
+      await this.#save(id, session, origin, (path) =>
+        whenLive(path, id, getGeneration(id, session)),
+      );
+    else if (!(await this.#save(id, session, null, (path) => [when.value(path, '!=', '')])))
       throw goneError();
   }
 
   async #compareAndSet(id: string, generation: string, session: Session): Promise<void> {
-    const path = toPath(id);
-    const origin = Hidden.find(session, path);
-    if (!(await this.#save(id, session, origin, () => whenLive(path, id, generation))))
+    const origin = Hidden.find(session, id);
+    if (!(await this.#save(id, session, origin, (path) => whenLive(path, id, generation))))
       throw goneError();
   }
 
   /** Stores only the cookie, and never over a concurrent change. */
   async #touch(id: string, given: Session): Promise<void> {
-    const path = toPath(id);
-    const stored = Hidden.find(given, path) === null ? await this.#read(id) : given;
+    const stored = Hidden.find(given, id) === null ? await this.#read(id) : given;
     if (stored === null) return;
-    const origin = Hidden.find(stored, path) as Origin;
+    const origin = Hidden.find(stored, id) as Origin;
     const session = given.cookie ? Object.assign(stored, { cookie: given.cookie }) : stored;
-    await this.#save(id, session, origin, () => [when.changed(path, '=', origin.revision)]);
+    await this.#save(id, session, origin, (path) => [when.changed(path, '=', origin.revision)]);
   }
 
   /** Returns false if a change was refused by the compares. */
@@ -246,7 +247,7 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
     id: string,
     session: Session,
     origin: Origin | null,
-    listCompares: () => Compare[],
+    listCompares: (path: string) => Compare[],
   ): Promise<boolean> {
     const [path, lifeMs] = [origin?.path ?? toPath(id), getLifeMs(session, origin)];
     if (lifeMs <= 0) return this.#destroy(path).then(() => true);
@@ -254,8 +255,8 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
     const isUnchanged = origin?.fingerprint === current;
     if (isUnchanged && isInStep(origin, lifeMs)) return true;
     // An extension must not write old data over another request's change, which has extended the session anyway.
-    const compares = isUnchanged ? [when.changed(path, '=', origin.revision)] : listCompares();
-    const ttlMs = toTtlMs(isUnchanged ? lifeMs + getMarginMs(lifeMs) : lifeMs);
+    const compares = isUnchanged ? [when.changed(path, '=', origin.revision)] : listCompares(path);
+    const ttlMs = toTtlMs(origin === null ? lifeMs : lifeMs + getMarginMs(lifeMs));
     const body = formatBody(id, session);
     const ifTrue = [put(path, body, { ttlMs })] as const;
     const endMs = Date.now() + ttlMs;
@@ -264,7 +265,7 @@ class ClusterSessionStore extends EventEmitter implements SharedSessionStore {
       throw getErrorCode(error) === 'ERR_TOO_LARGE' ? oversizedError(body, error) : error;
     });
     if (results === null) return isUnchanged;
-    const written = { path, revision: results[0].revision, endMs, fingerprint: current };
+    const written = { id, path, revision: results[0].revision, endMs, fingerprint: current };
     if (origin === null) attach(session, new Hidden(written));
     else Object.assign(origin, written);
     return true;

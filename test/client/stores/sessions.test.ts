@@ -52,6 +52,13 @@ describe.each([
     expect(await visit(app, '/', cookie)).toMatchObject({ status: 200, user: null });
   });
 
+  test('a change extends the session for the requests that follow it', async () => {
+    const { app, visit } = await logIn(framework, options);
+    await age(app, '1h');
+    await visit(app, '/cart');
+    expect(await trace(app.directory, () => visit(app))).toEqual(['get']);
+  });
+
   test('an unchanged session costs one read, and a write only when it must be extended', async () => {
     const { app, visit } = await logIn(framework, options);
     await age(app, '1h');

@@ -38,8 +38,10 @@ const eachSession =
   };
 
 const createSessions = eachSession((store, id, i) => store.set(id, toSession(i)));
+const useSessions = eachSession(async (store, id) => store.touch(id, await store.get(id)));
 const onSessions = (plain: Work, feature: Work): Row => ({
-  prepare: createSessions,
+  // The first use of a session extends it.
+  prepare: (site) => createSessions(site).then(() => useSessions(site)),
   preparePlain: setFiles,
   plain,
   feature,
@@ -60,7 +62,7 @@ export const storeRows: Readonly<Record<string, Row>> = {
   'new session': { plain: setFiles, feature: createSessions },
   'unchanged session': onSessions(
     each(({ client }, path) => client.get(path).then((file) => file?.json())),
-    eachSession(async (store, id) => store.touch(id, await store.get(id))),
+    useSessions,
   ),
   'changed session': onSessions(
     each(async ({ client }, path) => {
