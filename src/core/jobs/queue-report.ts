@@ -1,6 +1,6 @@
 // Counts the jobs of a queue, and finds the oldest. It reads the first names of each group, and no job's value.
 import { limits } from '../../base/index.ts';
-import { type QueuePart, toQueuePath } from '../paths/index.ts';
+import { type QueuePart, toQueueDirectory, toQueuePath } from '../paths/index.ts';
 import {
   parseClaim,
   parseDelayedName,
@@ -17,17 +17,25 @@ export const countQueuedJobs = ({ delayed, failed, running, waiting }: QueueStat
   waiting + delayed + running + failed;
 
 /** A listing asks for this many names for each group that the previous one had, so it skips most of a long group. */
-const namesPerGroup = 8;
+const namesPerGroup = 16;
+/** A full page would pin its revision, and so would a listing without `after`. */
+const listingNamesMax = limits.pageEntriesMax - 1;
+/** Sorts before the name of every job. */
+const beforeJobs = '+';
+/** More than a queue has. */
+const partsMax = 64;
 
 export async function readQueue(
   source: JobSource,
   queue: string,
   nowMs: number,
 ): Promise<QueueReport> {
+  // Most parts of most queues are empty, and so do not exist.
+  const parts = await source.list(toQueueDirectory(queue), undefined, partsMax);
   const count = async (part: QueuePart): Promise<number> =>
-    (await source.stat(toQueuePath(queue, part)))?.count ?? 0;
+    (parts.includes(part) && (await source.stat(toQueuePath(queue, part)))?.count) || 0;
   const [{ processes, runningNames }, ready, delayed, held, failed] = await Promise.all([
-    readWorkers(source, queue),
+    readWorkers(source, queue, parts),
     count('ready'),
     count('delayed'),
     count('held'),
@@ -55,19 +63,22 @@ export async function readQueue(
 async function readWorkers(
   source: JobSource,
   queue: string,
+  parts: readonly string[],
 ): Promise<{ processes: string[]; runningNames: ReadonlySet<string> }> {
   const processByWorker = new Map<string, string>();
   const jobsOfClaims: [worker: string, jobs: readonly string[]][] = [];
   const toWorker = (part: QueuePart, path: string): string =>
     toWorkerId(path.slice(toQueuePath(queue, part, '').length));
   await Promise.all([
-    source.walk(toQueuePath(queue, 'workers', '*/*'), (file) => {
-      const worker = file.lease === 0 ? null : parseQueueWorker(file.text());
-      if (worker !== null) processByWorker.set(toWorker('workers', file.path), worker.process);
-    }),
-    source.walk(toQueuePath(queue, 'claims', '*'), (file) =>
-      jobsOfClaims.push([toWorker('claims', file.path), parseClaim(file.text()).jobs]),
-    ),
+    parts.includes('workers') &&
+      source.walk(toQueuePath(queue, 'workers', '*/*'), (file) => {
+        const worker = file.lease === 0 ? null : parseQueueWorker(file.text());
+        if (worker !== null) processByWorker.set(toWorker('workers', file.path), worker.process);
+      }),
+    parts.includes('claims') &&
+      source.walk(toQueuePath(queue, 'claims', '*'), (file) =>
+        jobsOfClaims.push([toWorker('claims', file.path), parseClaim(file.text()).jobs]),
+      ),
   ]);
   const names = jobsOfClaims.flatMap(([worker, jobs]) => (processByWorker.has(worker) ? jobs : []));
   return { processes: [...processByWorker.values()], runningNames: new Set(names) };
@@ -98,22 +109,24 @@ async function findOldestReady(
   if (heldNames.length === limits.queueHeldGroupsReadMax) return null;
   const heldGroups = new Set(heldNames.map((name) => parseDelayedName(name)?.group));
   let oldest = { name: '', position: Number.POSITIVE_INFINITY };
-  let after: string | undefined;
-  let limit = runningNames.size + namesPerGroup;
+  let after = beforeJobs;
+  let limit = Math.min(runningNames.size + source.listingNamesMin, listingNamesMax);
   for (let left = source.listingsMax; left > 0; left--) {
     const names = await source.list(toQueuePath(queue, 'ready'), after, limit);
-    const seenGroups = new Set<string>();
+    let groupCount = 0;
     for (const name of names) {
+      // The rest of a group is younger.
+      if (name < after) continue;
       const job = runningNames.has(name) ? null : parseReadyName(name);
       after = job === null ? name : toNameAfter(job.group);
       if (job === null) continue;
-      seenGroups.add(job.group);
+      groupCount++;
       if (job.position < oldest.position && !heldGroups.has(job.group))
         oldest = { name, position: job.position };
     }
     if (names.length < limit) break;
-    const wanted = seenGroups.size === 0 ? 2 * limit : namesPerGroup * seenGroups.size;
-    limit = Math.min(wanted, limits.pageEntriesMax);
+    const wanted = groupCount === 0 ? 2 * limit : namesPerGroup * groupCount;
+    limit = Math.min(Math.max(wanted, source.listingNamesMin), listingNamesMax);
   }
   if (oldest.name === '') return null;
   return (await source.stat(toQueuePath(queue, 'ready', oldest.name)))?.writtenMs ?? null;

@@ -37,7 +37,7 @@ export type JobQuery = {
 /** A shared job of 0.11.0 may have no layout. */
 const planName = `${shareDirectoryName}/${workersDirectoryName}/plan`;
 const markerName = toQueuePath('/', 'marker').slice(1);
-const concurrentReadsMax = 16;
+const concurrentReadsMax = 64;
 
 const toPrefix = (directory: string): string => (directory === '/' ? '/' : `${directory}/`);
 

@@ -44,6 +44,7 @@ export {
   locateQueueFile,
   type QueueFilePlacement,
   type QueuePart,
+  toQueueDirectory,
   toQueuePath,
 } from './queue.ts';
 export {

@@ -29,6 +29,10 @@ export type QueueFilePlacement = {
   readonly name: string;
 };
 
+/** Returns the directory that has the parts of the queue. */
+export const toQueueDirectory = (queue: string): string =>
+  `${queue === '/' ? '' : queue}${queueDirectory.slice(0, -1)}`;
+
 /** Returns the path of a part of the queue, or of the file `name` in it. */
 export const toQueuePath = (queue: string, part: QueuePart | '**', name?: string): string =>
   `${queue === '/' ? '' : queue}${queueDirectory}${part}${name === undefined ? '' : `/${name}`}`;

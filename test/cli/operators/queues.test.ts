@@ -84,13 +84,26 @@ it('finds the oldest job behind long groups, and reads few of their names', asyn
   const oldest = await queue.add({ data: 1 }, 'ready/z~');
   for (const group of 'abcde') {
     const job = create(`${path}/.queue/ready/${group}~`, '{"data":1}');
-    await client().transact({ ifTrue: Array(100).fill(job) });
+    for (let i = 0; i < 4; i++) await client().transact({ ifTrue: Array(100).fill(job) });
   }
   const source = createJobSource(client());
   const [list, stat] = [vi.spyOn(source, 'list'), vi.spyOn(source, 'stat')];
   await readStateIn(0, source);
   expect(stat).toHaveBeenLastCalledWith(oldest);
-  expect(list.mock.settledResults.flatMap(({ value }) => value).length).toBeLessThan(50);
+  expect(list.mock.settledResults.flatMap(({ value }) => value).length).toBeLessThan(400);
+});
+
+it('finds the oldest job among short groups in a few listings', async () => {
+  const oldest = await queue.add({ data: 1 }, 'ready/g77~');
+  const jobs = Array.from({ length: 100 }, (_, i) =>
+    create(`${path}/.queue/ready/g${i}~`, '{"data":1}'),
+  );
+  for (let i = 0; i < 10; i++) await client().transact({ ifTrue: jobs });
+  const source = createJobSource(client());
+  const [list, stat] = [vi.spyOn(source, 'list'), vi.spyOn(source, 'stat')];
+  await readStateIn(0, source);
+  expect(stat).toHaveBeenLastCalledWith(oldest);
+  expect(list.mock.calls.length).toBeLessThan(10);
 });
 
 it('lists failed jobs, and retries or discards those that are named', async () => {

@@ -41,8 +41,6 @@ type StoredJob = { readonly name: string; readonly revision: number; readonly te
 type Step = Required<Pick<Transaction, 'compares' | 'ifTrue'>>;
 type PlannedJob = { readonly job: StoredJob; readonly step: Step };
 
-/** A retry has up to five compares and operations. */
-const batchJobsMax = Math.floor(limits.transactionOperationsMax / 5);
 /** A character takes up to three bytes, and the paths need room too. */
 const batchLengthMax = limits.transactionBytesMax / 8;
 
@@ -116,7 +114,7 @@ export async function changeFailedJobs(
   let count = 0;
   const skipped: FailedJobsResult['skipped'][number][] = [];
   let batch: PlannedJob[] = [];
-  let batchLength = 0;
+  let [batchLength, batchSteps] = [0, 0];
   /** A transaction could not tell that two of its jobs have one `jobId`. */
   const batchPaths = new Set<string>();
 
@@ -141,14 +139,18 @@ export async function changeFailedJobs(
     const step = action === 'retry' ? planRetrial(queue, job) : planRemoval(queue, job);
     if (step === null) return void skipped.push({ id: toId(job.name), reason: 'damaged' });
     const paths = step.compares.map(({ path }) => path);
-    const isFull = batch.length === batchJobsMax || batchLength + job.text.length > batchLengthMax;
+    const steps = step.compares.length + step.ifTrue.length;
+    const length = action === 'retry' ? job.text.length : 0;
+    const isFull =
+      batchSteps + steps > limits.transactionOperationsMax || batchLength + length > batchLengthMax;
     if (isFull || paths.some((path) => batchPaths.has(path))) {
       await apply(batch);
-      [batch, batchLength] = [[], 0];
+      [batch, batchLength, batchSteps] = [[], 0, 0];
       batchPaths.clear();
     }
     batch.push({ job, step });
-    batchLength += job.text.length;
+    batchLength += length;
+    batchSteps += steps;
     for (const path of paths) batchPaths.add(path);
   }
 

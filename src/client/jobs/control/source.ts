@@ -25,5 +25,6 @@ export function createJobSource(
         },
       ),
     listingsMax: limits.queueClientListingsMax,
+    listingNamesMin: 64,
   };
 }
