@@ -108,7 +108,7 @@ const byDirectory = (
 let sharedProcessRegistry: Registry | null = null;
 
 /** At the default interval, sampling is a large part of an idle node's CPU time. */
-const eventLoopSampleMs = 100;
+const eventLoopSampleMs = 125;
 const defaultEventLoopSampleMs = 10;
 
 function createProcessRegistry(): Registry {
