@@ -18,7 +18,7 @@ const keys = `  ca  the address of a node, HOST or HOST:PORT. The default port i
       (by default the public ones), a client certificate, and its key. In place of a file, "tlsca=der:CERT.CERT" contains
       the certificates themselves, each as DER in base64url; "doozer access add --uri" prints such a URI`;
 
-const lookUp = `Every node announces its address in the file /ctl/ns/NAME/ID, in its own cluster and in the boot cluster, if it has
+const lookUp = `Each running voter announces its address in the file /ctl/ns/NAME/ID of its boot cluster, if it has
 one. Clients look up a name by reading all files in /ctl/ns/NAME in the boot cluster.`;
 
 const secrets = `Keep a URI with a secret in the environment or in a file, since other users can see command lines.`;

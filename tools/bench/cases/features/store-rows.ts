@@ -22,8 +22,8 @@ function openSessions({ client, own }: Site) {
   const store = sessionStore(client, own);
   return {
     get: promisify(store.get.bind(store)),
-    set: promisify(store.set.bind(store)),
-    touch: promisify(store.touch.bind(store)),
+    set: promisify<string, object, void>(store.set.bind(store)),
+    touch: promisify<string, object, void>(store.touch.bind(store)),
     destroy: promisify(store.destroy.bind(store)),
   };
 }
