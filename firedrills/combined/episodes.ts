@@ -291,7 +291,8 @@ export class Player {
     entries: readonly Entry[],
     present: ReadonlySet<string>,
   ): Promise<void> {
-    const time = new Date(Date.now() - (sharedMs() - atMs)).toISOString();
+    const { clockAheadMs } = this.#site.host('operator');
+    const time = new Date(Date.now() + clockAheadMs - (sharedMs() - atMs)).toISOString();
     // The command fails for a time before the first write, which is an empty result here.
     const get = `doozer backup get --at ${time} ${this.#site.store} '/app/writes/*' 2>errors ||
       grep -q '^no file matched' errors || { cat errors >&2; false; }`;

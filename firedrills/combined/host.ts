@@ -46,6 +46,7 @@ export class Host {
   env: Record<string, string> = {};
   /** If false, `setClock` has no effect, and reading the clock is as fast as usual. */
   hasOwnClock = true;
+  clockAheadMs = 0;
   isPaused = false;
   /** True if the machine will never return. */
   isLost = false;
@@ -97,6 +98,7 @@ export class Host {
   }
 
   setClock(offsetDays: number): void {
+    this.clockAheadMs = this.hasOwnClock ? offsetDays * 86_400_000 : 0;
     // A process that read a partial file would see the true time for a moment.
     this.write('next-clock', `${offsetDays < 0 ? '' : '+'}${offsetDays}d\n`);
     renameSync(join(this.#directory, 'root', 'next-clock'), join(this.#directory, 'root', 'clock'));
