@@ -110,7 +110,7 @@ async function findOldestReady(
   const heldGroups = new Set(heldNames.map((name) => parseDelayedName(name)?.group));
   let oldest = { name: '', position: Number.POSITIVE_INFINITY };
   let after = beforeJobs;
-  let limit = Math.min(runningNames.size + source.listingNamesMin, listingNamesMax);
+  let limit = Math.min(runningNames.size + 2 * namesPerGroup, listingNamesMax);
   for (let left = source.listingsMax; left > 0; left--) {
     const names = await source.list(toQueuePath(queue, 'ready'), after, limit);
     let groupCount = 0;
@@ -126,7 +126,7 @@ async function findOldestReady(
     }
     if (names.length < limit) break;
     const wanted = groupCount === 0 ? 2 * limit : namesPerGroup * groupCount;
-    limit = Math.min(Math.max(wanted, source.listingNamesMin), listingNamesMax);
+    limit = Math.min(wanted, listingNamesMax);
   }
   if (oldest.name === '') return null;
   return (await source.stat(toQueuePath(queue, 'ready', oldest.name)))?.writtenMs ?? null;

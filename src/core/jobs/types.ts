@@ -91,6 +91,4 @@ export type JobSource = {
   readonly list: (directory: string, after: string | undefined, limit: number) => Promise<string[]>;
   /** How many listings one queue may cost. */
   readonly listingsMax: number;
-  /** The number of names that cost about as much as one more listing. */
-  readonly listingNamesMin: number;
 };

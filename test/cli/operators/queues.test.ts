@@ -90,7 +90,7 @@ it('finds the oldest job behind long groups, and reads few of their names', asyn
   const [list, stat] = [vi.spyOn(source, 'list'), vi.spyOn(source, 'stat')];
   await readStateIn(0, source);
   expect(stat).toHaveBeenLastCalledWith(oldest);
-  expect(list.mock.settledResults.flatMap(({ value }) => value).length).toBeLessThan(400);
+  expect(list.mock.settledResults.flatMap(({ value }) => value).length).toBeLessThan(130);
 });
 
 it('finds the oldest job among short groups in a few listings', async () => {

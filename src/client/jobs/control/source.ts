@@ -25,6 +25,5 @@ export function createJobSource(
         },
       ),
     listingsMax: limits.queueClientListingsMax,
-    listingNamesMin: 64,
   };
 }

@@ -86,7 +86,7 @@ function createSource({ node }: Server): JobSource {
     }
     return names;
   };
-  return { walk, stat, list, listingsMax: limits.queueNodeListingsMax, listingNamesMin: 16 };
+  return { walk, stat, list, listingsMax: limits.queueNodeListingsMax };
 }
 
 function toJobFile(path: Path, file: File): JobFile {
