@@ -1,4 +1,4 @@
-// Reads the record of a schedule together with the head of its lock's queue, in one request.
+// Reads the record of a schedule in one request, alone or together with the head of its lock's queue.
 import { childPath, isQueueEntry, type QueueFile } from '../../locks/index.ts';
 import type { RunRecord } from '../run-record.ts';
 import type { Runner } from '../runner.ts';
@@ -9,6 +9,16 @@ export type Glance = {
   readonly text: string | null;
   readonly head: QueueFile | null;
 };
+
+/** Returns `null` if there is no record. It costs a node far less than a glance. */
+export async function peek(
+  runner: Runner,
+  record: RunRecord,
+  local: boolean,
+): Promise<string | null> {
+  const { file } = await runner.deps.client.read(record.path, { local, signal: runner.stopped });
+  return file?.text() ?? null;
+}
 
 /** Returns `null` if unrelated files hide the queue. The record's name sorts before all entries. */
 export async function glance(

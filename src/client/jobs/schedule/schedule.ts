@@ -19,7 +19,7 @@ import { RunRecord } from '../run-record.ts';
 import { checkJobArguments, Runner } from '../runner.ts';
 import type { JobDeps } from '../types.ts';
 import { catchUpModes } from './due.ts';
-import { glance } from './glance.ts';
+import { glance, peek } from './glance.ts';
 import { toStandByMs } from './order.ts';
 import { Presence } from './presence.ts';
 import {
@@ -121,27 +121,36 @@ async function standBy(job: Schedule, ms: number): Promise<void> {
   await activity.rest(ms, rest, runner.stopped, presence.requested, presence.peersChanged);
 }
 
+/** An outdated copy can only show a time as not done, which the read under the lock corrects. */
+const preferLocal = <T>(read: (local: boolean) => Promise<T>): Promise<T> =>
+  read(true).catch(() => read(false));
+
 /** Does what the record calls for. It calls `admitNext` before it waits for a function or another process. */
 async function look(job: Schedule, needsCheck: boolean, admitNext: () => void): Promise<Wake> {
   const { file, presence, runner } = job;
-  const needsLock = needsCheck || file.hasUnrecordedRun || presence.requested.aborted;
-  // An outdated copy can only show a time as not done, which the read under the lock corrects.
-  const seen = needsLock
-    ? null
-    : await glance(runner, file, true).catch(() => glance(runner, file));
-  const plan = seen?.text ? preview(job, seen.text) : null;
-  if (seen === null || plan === null) return queueForTurn(job, admitNext);
+  if (needsCheck || file.hasUnrecordedRun || presence.requested.aborted)
+    return queueForTurn(job, admitNext);
+  const text = await preferLocal((local) => peek(runner, file, local));
+  const plan = text ? preview(job, text) : null;
+  if (plan === null) return queueForTurn(job, admitNext);
   const { record, step } = plan;
-  if (step.kind === 'sleep') return findWake(job, seen.text, plan) ?? queueForTurn(job, admitNext);
+  if (step.kind === 'sleep') return findWake(job, text, plan) ?? queueForTurn(job, admitNext);
   const isFirstAttempt = step.kind === 'run' && record.openMs === null;
-  const { head, revision } = seen;
-  if (head !== null) {
-    // A failed or interrupted time is queued for, so that its attempts go through all processes.
-    const isInProgress = isFirstAttempt || record.running?.token === head.created;
-    if (!isInProgress || !hasOwner(head)) return queueForTurn(job, admitNext);
-    admitNext();
-    await awaitRelease(job, head, revision);
-    return atOnce;
+  // The first process finds the lock free, so it need not look before it takes it.
+  const mayBeLocked = !isFirstAttempt || record.running !== undefined || job.previous !== null;
+  if (mayBeLocked) {
+    const seen = await preferLocal((local) => glance(runner, file, local));
+    if (seen === null) return queueForTurn(job, admitNext);
+    if (seen.text !== text) return atOnce;
+    const { head, revision } = seen;
+    if (head !== null) {
+      // A failed or interrupted time is queued for, so that its attempts go through all processes.
+      const isInProgress = isFirstAttempt || record.running?.token === head.created;
+      if (!isInProgress || !hasOwner(head)) return queueForTurn(job, admitNext);
+      admitNext();
+      await awaitRelease(job, head, revision);
+      return atOnce;
+    }
   }
   if (!isFirstAttempt) return queueForTurn(job, admitNext);
   const standByMs = job.previous === null ? findStandByMs(job, step.record.openMs) : 0;
@@ -219,7 +228,10 @@ async function tryTurn(
     if (seen === null) return null;
     admitNext();
     // L4: the linearizable read shows the entry first, while its lease is guaranteed.
-    if (seen.head?.created !== entry.token || entry.isLost) return atOnce;
+    if (seen.head?.created !== entry.token || entry.isLost) {
+      job.previous = 'stoodBy';
+      return atOnce;
+    }
     const read = { queued, text: seen.text, stampMs: seen.head.by?.time, isOnSharedLease: true };
     return await runner.hold(entry, (holder) => takeTurn(job, { ...read, holder }), release);
   } finally {

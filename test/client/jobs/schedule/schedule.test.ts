@@ -373,6 +373,14 @@ describe('several processes', () => {
     expect([runs.length - runCount, countWrites() - writeCount, warnings]).toEqual([3, 9, []]);
   });
 
+  it('list the lock once for a run, however many they are', async () => {
+    for (const label of 'abcde') start(label);
+    await advanceTo(9);
+    const walkCount = world.of('walk').length;
+    await advanceTo(39);
+    expect([dues(), world.of('walk').length - walkCount]).toEqual([[10, 20, 30], 3]);
+  });
+
   it('run each time within 6 s if the first one does not', async () => {
     start('a', { cron: '*/20 * * * * *' });
     start('b', { cron: '*/20 * * * * *', aheadMs: -dayMs });
