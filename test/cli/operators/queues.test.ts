@@ -146,6 +146,16 @@ it('retries all of many jobs, and only one with each jobId', async () => {
   expect((await client().job(path).status()).queue).toMatchObject({ waiting: 33, failed: 0 });
 });
 
+it.each([
+  ['retryFailed', 150],
+  ['removeFailed', 0],
+])('%s takes more jobs than one transaction holds', async (method, waiting) => {
+  await Promise.all(Array.from({ length: 150 }, () => fail({})));
+  const job = client().job(path);
+  expect(await job[method]('all')).toEqual({ count: 150, skipped: [] });
+  expect((await job.status()).queue).toMatchObject({ waiting, failed: 0 });
+});
+
 it('refuses a missing selection, a missing queue, and the removal of a queue in use', async () => {
   const job = await fail({});
   for (const line of [`discard ${path}`, `retry ${path} 1 --all`, 'failed /none', `remove ${path}`])
