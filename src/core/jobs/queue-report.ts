@@ -18,11 +18,11 @@ export const countQueuedJobs = ({ delayed, failed, running, waiting }: QueueStat
 
 /** A listing asks for this many names for each group that the previous one had, so it skips most of a long group. */
 const namesPerGroup = 16;
-/** A full page would pin its revision, and so would a listing without `after`. */
+/** A full page would pin its revision on the node, which makes writes dearer. */
 const listingNamesMax = limits.pageEntriesMax - 1;
-/** Sorts before the name of every job. */
+/** Sorts before the name of every job. A long listing without `after` would pin its revision too. */
 const beforeJobs = '+';
-/** More than a queue has. */
+/** More than the number of a queue's parts, so that one listing has them all. */
 const partsMax = 64;
 
 export async function readQueue(

@@ -136,7 +136,7 @@ async function look(job: Schedule, needsCheck: boolean, admitNext: () => void): 
   const { record, step } = plan;
   if (step.kind === 'sleep') return findWake(job, text, plan) ?? queueForTurn(job, admitNext);
   const isFirstAttempt = step.kind === 'run' && record.openMs === null;
-  // The first process finds the lock free, so it need not look before it takes it.
+  // The first process at a due time usually finds the lock free, so it takes it without a glance. `tryTurn` checks.
   const mayBeLocked = !isFirstAttempt || record.running !== undefined || job.previous !== null;
   if (mayBeLocked) {
     const seen = await preferLocal((local) => glance(runner, file, local));
